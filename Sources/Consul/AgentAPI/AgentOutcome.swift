@@ -22,7 +22,7 @@ package enum AgentChange {
     case registerCheck(CheckBody, service: ServiceRecord?, token: ByteString)
     case deregisterService(ServiceRecord)
     case deregisterCheck(CheckDefinition)
-    /// Of a check with a TTL.
+    /// Sets the status and output of a TTL check.
     case updateCheck(CheckDefinition, status: CheckStatus, output: ByteString)
     /// Adds or removes the check that stands for it; one that exists stays as it is.
     case maintenance(CheckDefinition, isEnabled: Bool)
@@ -70,7 +70,7 @@ extension AgentStore {
         }
     }
 
-    /// For checks that are not run here; nil: all are.
+    /// The error response for the first check that may not run here, or nil if all may run.
     private func refusal(of checks: [CheckBody]) -> AgentOutcome? {
         for check in checks {
             guard let text = check.probe.refusal(allowsScripts: allowsScripts) else { continue }

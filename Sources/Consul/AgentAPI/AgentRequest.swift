@@ -63,7 +63,7 @@ extension Response {
         .text(500, ErrorTexts.text(.unknownCheck(id)))
     }
 
-    /// To the registration of a check.
+    /// The response to registering a check for a service that does not exist.
     static func withoutService(_ id: ByteString) -> Response {
         .text(404, "ServiceID \(Strconv.quoted(id.text)) does not exist")
     }

@@ -6,7 +6,7 @@ package import LogCommands
 
 /// What a client needs for one call, as Consul's agent decides it (agent/acl.go).
 package enum AgentRequirement: Equatable {
-    /// All of them; none for a list, whose rows are filtered.
+    /// The client needs all these rights. A list needs none, since its rows are filtered.
     case rights([AccessRight])
     /// The call names what does not exist, so there is no name to decide on. A client without the
     /// right to the whole resource gets `otherwise`.

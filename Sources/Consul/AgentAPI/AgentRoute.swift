@@ -11,21 +11,22 @@ package enum AgentRoute: CaseIterable, Sendable {
 
     /// The right that a route needs. `AgentRequirement` finds the names.
     enum Right {
-        /// None, and the token is not looked at.
+        /// The route needs no right, and ignores the token.
         case nothing
-        /// To the agent that has the node's name.
+        /// The route needs this `agent` right on the node's name.
         case agent(AccessRight.Access)
         case node(AccessRight.Access)
         case `operator`(AccessRight.Access)
-        /// None: the client gets the rows that it may read.
+        /// The route needs no right, but returns only the rows that the client may read.
         case rows
-        /// To the name of the service whose ID is in the path.
+        /// The route needs this right on the name of the service whose ID is in the path.
         case service(AccessRight.Access)
-        /// To read the service whose name is in the path.
+        /// The route needs the right to read the service whose name is in the path.
         case serviceName
-        /// To write the service, or else the node, of the check whose ID is in the path.
+        /// The route needs the right to write the service, or else the node, of the check whose ID
+        /// is in the path.
         case check
-        /// To write what is registered, and what that replaces.
+        /// The route needs the right to write both the new definition and any that it replaces.
         case registration
         /// `operator:write`; for an agent that removes its own node, to write that node.
         case departure

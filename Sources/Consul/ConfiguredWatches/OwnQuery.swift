@@ -36,7 +36,7 @@ package struct WatchResponse: Equatable {
 }
 
 extension WatchResponse {
-    /// Nil if there is no whole head. A body that was cut short is no JSON.
+    /// Fails if the head is incomplete. A truncated body is noticed later, as invalid JSON.
     /// - Parameter bytes: all that this process has answered to a request of HTTP/1.0.
     init?(_ bytes: [UInt8]) {
         var parser = ResponseParser(from: .api)

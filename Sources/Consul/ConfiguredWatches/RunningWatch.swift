@@ -15,7 +15,7 @@ final class RunningWatch {
         let loop: any EventLoop
         let handlers: HandlerRunner
         let shell: String
-        /// For watches that name none; "": the default token.
+        /// The token for watches that name none. If it is empty, the default token applies.
         let token: String
         let logger: Logger
     }
@@ -28,7 +28,7 @@ final class RunningWatch {
     private var pause: Scheduled<Void>?
     private var run: Int?
     private var isStopped = false
-    /// Of the last query, so that an outage is logged once.
+    /// Why the last query failed, kept so that an outage is logged only once.
     private var failure: String?
 
     init(_ definition: WatchDefinition, in shared: Surroundings) {
@@ -36,7 +36,7 @@ final class RunningWatch {
         self.shared = shared
         progress = WatchProgress(definition)
         logger = shared.logger
-        // Its place, since arguments may hold secrets.
+        // The log names a watch by file and line, since its arguments may hold secrets.
         logger[metadataKey: "watch"] = "\(definition.place)"
         logger[metadataKey: "type"] = "\(definition.kind.rawValue)"
     }

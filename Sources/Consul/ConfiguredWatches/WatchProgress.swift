@@ -17,7 +17,7 @@ package struct WatchProgress {
     private let definition: WatchDefinition
     /// The parameter with which the next query blocks; nil: it does not.
     private var blocking: String?
-    /// Of the last result.
+    /// The index and handler input of the last result, for detecting a change.
     private var last: (index: UInt64, input: [UInt8])?
     private var failureCount = 0
 
@@ -48,7 +48,8 @@ package struct WatchProgress {
         let hasMoved = next != blocking
         blocking = next
         let input = HandlerInput.bytes(of: result, for: definition.kind, after: last?.index)
-        // The same events are none that are new.
+        // The input has only the new events, so for events the index tells whether anything
+        // changed.
         let isKnown =
             definition.kind == .event ? response.index == last?.index : input == last?.input
         last = (response.index, input)

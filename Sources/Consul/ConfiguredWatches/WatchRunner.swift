@@ -47,7 +47,8 @@ package actor WatchRunner {
         }
     }
 
-    /// Of the variables. A secret that was made from a file often ends in a line break.
+    /// The token that the environment variables name. A secret that was made from a file often ends
+    /// in a line break.
     private var token: String {
         switch ClientVariables(environment).token {
         case nil: return ""

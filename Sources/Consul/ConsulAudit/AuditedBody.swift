@@ -3,7 +3,7 @@ package import ConsulProtocol
 /// What the audit log takes from a request's body. That of a long one is made on another thread.
 package struct AuditedBody: Sendable {
     private(set) var details: [String: String] = [:]
-    /// Nil unless it is a valid transaction.
+    /// The decoded body, if it is a valid transaction.
     private(set) var transaction: TransactionBody?
 
     /// - Parameter bytes: called only if the rule names a part of them.

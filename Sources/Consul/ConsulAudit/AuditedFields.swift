@@ -44,7 +44,8 @@ enum AuditedFields {
         try? JSONParser.parse(bytes.rawSpan, depthMax: ConsulLimits().jsonDepthMax)
     }
 
-    /// All of a member that is repeated, so that none hides the one that counts.
+    /// The strings at a path. A repeated member yields all its values, so that a duplicate cannot
+    /// hide the one that takes effect.
     private static func texts(at path: ArraySlice<Substring>, in json: JSONValue) -> [String] {
         switch json {
         case .string(let text) where path.isEmpty && !text.bytes.isEmpty: return [text.text]

@@ -24,15 +24,15 @@ package final class RequestAudit {
     package var origin: String?
     /// What the path names, unless that may be a secret.
     package var object: ByteString?
-    /// Nil: ACLs are off, or the token is unknown.
+    /// The accessor ID of the request's token; nil if ACLs are off or the token is unknown.
     package var accessor: ByteString?
-    /// Those that the client has proved for znodes, as SCHEME:NAME.
+    /// The ZooKeeper identities that the client has proved, as SCHEME:NAME.
     package var identities: [String] = []
-    /// Beside those of `AuditedFields`.
+    /// Details to log in addition to those of `AuditedFields`.
     package var details: [String: String] = [:]
     /// Whether it was passed to the leader, and so may take effect despite an error.
     package var isSubmitted = false
-    /// Of a login, whose status does not tell that from an outage.
+    /// Whether a login's credential was refused. The HTTP status is the same as in an outage.
     package var isCredentialRefused = false
 
     /// - Parameters:

@@ -45,7 +45,8 @@ extension SettingTranslation {
         if !addresses.isEmpty { set(setting, to: addresses.joined(separator: ","), from: key) }
     }
 
-    /// If no other address is left, the port stays closed, as in Consul.
+    /// Moves a Unix socket from `addresses` to its own setting. If no other address is left, the
+    /// port stays closed, as in Consul.
     private mutating func takeSocket(from addresses: inout [String]) throws(SourceError) {
         let key = "addresses.http"
         let sockets = addresses.filter(Self.isSocket)
@@ -60,7 +61,7 @@ extension SettingTranslation {
 
     private static func isSocket(_ address: String) -> Bool { address.hasPrefix("unix://") }
 
-    /// Each once, in their order.
+    /// Expands templates into addresses, keeping their order and dropping duplicates.
     private func addresses(in texts: [String], of key: String) throws(SourceError) -> [String] {
         var words: [Substring] = []
         for text in texts {

@@ -13,13 +13,13 @@ package struct ConsulDefinitions: Equatable, Sendable {
         package var fields: [JSONMember]
         /// The token to register it with; "": that of `--acl-registration-token`.
         package var token: String
-        /// PATH:LINE.
+        /// Where the service is defined, as PATH:LINE.
         package var place: String
     }
 
     package struct Check: Equatable, Sendable {
         package var body: CheckBody
-        /// As for services.
+        /// The token that the check's definition names; see `Service.token`.
         package var token: String
         package var place: String
     }
@@ -87,7 +87,7 @@ package enum DefinitionKey: String, CaseIterable, Sendable {
 
 /// A definition as a file has it.
 struct DefinitionSource: Sendable {
-    /// By their paths in Consul's files.
+    /// The keys that hold definitions, by their paths in Consul's files.
     static let keys: [String: DefinitionKey] = [
         "service": .services, "services": .services, "check": .checks, "checks": .checks,
         "watches": .watches, "config_entries.bootstrap": .configEntries,
@@ -241,7 +241,8 @@ struct DefinitionSource: Sendable {
         return .object(given + missing.map { JSONMember(name: $0, value: .number("1")) })
     }
 
-    /// In a request a service's check has another name for its ID, and no token.
+    /// Converts a service's check from a file's form to a request's: `id` becomes `CheckID`, and
+    /// `token` is dropped.
     private static func nestedCheck(_ value: SourceValue) -> JSONValue {
         guard case .block(let members) = value.content else { return value.json }
         var fields: [JSONMember] = []

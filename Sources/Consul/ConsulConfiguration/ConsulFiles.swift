@@ -10,7 +10,7 @@ package struct ConsulFiles {
     private var skipped: [String] = []
     private var texts: [String] = []
 
-    /// By the key `server`, or `-dev`; nil if neither is given.
+    /// The role that the key `server` or the flag `-dev` selects; nil if neither is given.
     package var statedRole: Role? {
         if let isServer = keys.flag("server") { return isServer ? .server : .agent }
         return flags.isDevelopment ? .server : nil
@@ -37,7 +37,7 @@ package struct ConsulFiles {
         return wanted.isEmpty || texts.contains { $0.filter { !$0.isWhitespace } == wanted }
     }
 
-    /// Only a server can.
+    /// Whether `bootstrap` or `bootstrap_expect` is set, which only a server may do.
     package var asksToBootstrap: Bool {
         keys.flag("bootstrap") == true || (keys.integer("bootstrap_expect") ?? 0) > 0
     }

@@ -90,7 +90,7 @@ package struct ConsulFlags: Equatable, Sendable {
         assignments.append(Assignment(key: key, value: SourceValue(content), place: "-\(name)"))
     }
 
-    /// As Go's `strconv.ParseBool`.
+    /// Parses a boolean as Go's `strconv.ParseBool` does.
     private static func bool(_ text: String, of name: String) throws(SourceError) -> Bool {
         switch text {
         case "1", "t", "T", "true", "TRUE", "True": return true

@@ -4,7 +4,7 @@ import Settings
 /// it lacks; Roost has one certificate for all ports.
 extension SettingTranslation {
     private enum Block: String {
-        /// Between servers, and from agents to servers.
+        /// The TLS settings for traffic between servers, and from agents to servers.
         case internalRPC = "internal_rpc"
         case https
     }
@@ -72,7 +72,8 @@ extension SettingTranslation {
         return true
     }
 
-    /// Without a certificate the port stays closed: Consul's test SDK sets it for every server.
+    /// Translates the HTTPS port's settings. Without a certificate the port stays closed: Consul's
+    /// test SDK sets it for every server.
     /// - Returns: whether it is served.
     private mutating func translateHTTPSPort() throws(SourceError) -> Bool {
         guard hasHTTPSPort else {
@@ -218,7 +219,7 @@ extension SettingTranslation {
         }
     }
 
-    /// Nil for a version that is too old.
+    /// Roost's name for the TLS version under `key`; nil for a version below 1.2.
     private func minimumVersion(_ key: String) throws(SourceError) -> String? {
         switch keys.text(key) {
         case "TLSv1_3", "tls13": return "1.3"
@@ -241,7 +242,7 @@ extension SettingTranslation {
         for key in sources { use(key) }
     }
 
-    /// As in Consul, `ca_file` wins.
+    /// The key that names the block's CA. As in Consul, `ca_file` overrides `ca_path`.
     private func authority(of block: Block) -> String? {
         given("ca_file", in: block) ?? given("ca_path", in: block)
     }

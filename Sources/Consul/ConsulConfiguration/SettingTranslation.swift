@@ -54,7 +54,7 @@ struct SettingTranslation {
         use(key)
     }
 
-    /// A start goes on with a warning.
+    /// Records an error that fails a check of the configuration, but is only a warning at a start.
     mutating func failCheck(of key: String, because reason: String) {
         result.errors.append("\(invalid(key, because: reason))")
     }
@@ -80,7 +80,7 @@ struct SettingTranslation {
         switch KnownKeys.all[key]?.use {
         case .setting(let setting, .limit): limit(setting, from: key)
         case .setting(let setting, let form):
-            // As in Consul, an empty value is none.
+            // As in Consul, an empty value counts as unset.
             let text = try text(of: assignment, form: form)
             if !text.isEmpty { set(setting, to: text, from: key) }
         case .refused(let reason):
@@ -137,7 +137,7 @@ struct SettingTranslation {
         return (milliseconds + 999) / 1_000
     }
 
-    /// Rounded up, so that a short time is not none.
+    /// Parses a duration, rounding up so that a short one does not become zero.
     private func milliseconds(_ text: String, of key: String) throws(SourceError) -> Int64 {
         do throws(DecodeError) { return try GoDuration(parsing: text).milliseconds } catch {
             throw invalid(key, because: "invalid duration: \(error.text)")
@@ -168,7 +168,8 @@ struct SettingTranslation {
         }
     }
 
-    /// With ACLs off the other keys have no effect in Consul either, but a client sends its tokens.
+    /// Translates the ACL keys. As in Consul, they have no effect while ACLs are off, except that
+    /// an agent still sends its tokens.
     private mutating func translateAccess() {
         let isOldForm = keys.text("acl_datacenter")?.isEmpty == false
         var settings: [Setting] = role == .agent ? [.aclDefaultToken] : []

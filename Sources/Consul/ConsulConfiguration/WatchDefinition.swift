@@ -23,10 +23,10 @@ package struct WatchDefinition: Equatable, Sendable {
     /// Path and parameters of its query, escaped.
     package private(set) var path = ""
     package private(set) var parameters: [String] = []
-    /// "": the default token.
+    /// The token for the watch's queries. If it is empty, the default token applies.
     package let token: String
     package let handler: Handler
-    /// PATH:LINE.
+    /// Where the watch is defined, as PATH:LINE.
     package let place: String
 
     /// - Throws: what Consul refuses, mostly in its words.
@@ -160,7 +160,7 @@ private struct WatchKeys {
 
     mutating func take(_ key: String) -> SourceValue? { values.removeValue(forKey: key) }
 
-    /// "": it is missing.
+    /// Takes the string under `key`; returns "" if the key is missing.
     mutating func text(_ key: String) throws(DecodeError) -> String {
         guard let value = take(key) else { return "" }
         guard case .text(let text) = value.content else {

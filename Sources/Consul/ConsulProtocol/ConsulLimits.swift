@@ -101,7 +101,7 @@ public struct ConsulLimits: Sendable {
     public static let causeNamesMax = 32
     /// Keys or znodes that are listed with their session.
     public static let heldSampleMax = 10
-    /// Of a lock with more contenders the holders are not sought.
+    /// The most contenders that are read to find a lock's holders.
     public static let contendersMax = 1_000
     public static let contenderNameBytesMax = 256
     public static let semaphoreRecordBytesMax = 64 << 10
@@ -177,7 +177,7 @@ public struct ConsulLimits: Sendable {
     /// Outputs of TTL checks that a server holds back. Further ones are written at once.
     public static let heldOutputsMax = 10_000
     public static let heldOutputsPerSweep = 200
-    /// Until the catalog is expected to show a held output that was sent, or a TTL's expiry.
+    /// How long the catalog may take to show a held output that was sent, or a TTL's expiry.
     public static let heldOutputGraceMilliseconds: Int64 = 1_000
     /// Lower values of `deregister_critical_service_after` are raised to this.
     public var deregisterAfterMillisecondsMin: Int64 = 60_000

@@ -12,6 +12,6 @@ public enum ConsulVersion {
     /// Clients derive from it what a server can do. It is the version whose newest field is served
     /// (a service's `Ports`), and below 2, since some clients accept only versions of 1.
     public static let reported = "1.22.0"
-    /// That of a Consul without one.
+    /// The date that Consul reports if it was built without one.
     public static let buildDate = "1970-01-01T00:00:01Z"
 }

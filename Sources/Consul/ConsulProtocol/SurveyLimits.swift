@@ -1,5 +1,5 @@
 extension ConsulLimits {
-    /// Of reads that pass over the whole catalog.
+    /// Limits of the reads that scan the whole catalog.
     package enum Surveys {
         /// A catalog with more nodes, instances and checks is not read on an event loop.
         package static let rowsOnLoopMax: UInt64 = 256
@@ -10,7 +10,7 @@ extension ConsulLimits {
         package static let pageRowsMax = 1_000
         /// A page ends with the row that exceeds it.
         package static let pageBytesMax = 1 << 20
-        /// Of a service in a page.
+        /// The most tags that a page shows for one service.
         package static let tagsMax = 32
     }
 }

@@ -14,7 +14,7 @@ package struct ConsulCounts: Sendable {
     package var queries: UInt64 = 0
     /// Blocking queries that were evaluated again because of a change.
     package var evaluations: UInt64 = 0
-    /// Without blocking queries.
+    /// The durations of requests, excluding blocking queries.
     package private(set) var times = RequestTimes()
     /// Time from a consistent read's arrival until its barrier was passed.
     package var consistentTimes = Distribution()
@@ -24,10 +24,10 @@ package struct ConsulCounts: Sendable {
     private var byRoute: [Distribution]
     /// Time until commands were applied here, by endpoint.
     private var byEndpoint: [Distribution]
-    /// By endpoint; the same for all event loops.
+    /// The metric labels, indexed by endpoint; the same for all event loops.
     private var labels: [(paths: [String], metric: EndpointRow.Metric?)]
 
-    /// Of no event loop; others are merged into it.
+    /// Creates empty counts, into which those of the event loops are merged.
     package init() { (labels, byRoute, byEndpoint) = ([], [], []) }
 
     init(of table: RouteTable) {
@@ -148,7 +148,7 @@ struct RequestTiming {
         }
     }
 
-    /// "PUT /v1/kv/".
+    /// The request's method and route, such as "PUT /v1/kv/".
     func route(in table: RouteTable) -> String {
         "\(method == 255 ? "?" : Self.methods[Int(method)]) \(table.routes[row].endpoint.row.name)"
     }
@@ -187,10 +187,11 @@ extension ConsulLoop {
         replica.load.add(waited, at: timing.loadPlace)
     }
 
-    /// Cheaper than asking the logger for its level.
+    /// Whether a client is streaming the log. This is cheaper than asking the logger for its level.
     private var isMonitored: Bool { services.process.streams.lowestLevel != nil }
 
-    /// Without the rest of its path: the right to the log is none to the names of keys.
+    /// Logs the route but not the full path: a client that may read the log may lack the right to
+    /// see key names.
     private func logAnswered(_ timing: RequestTiming, at time: Int64) {
         logger.debug(
             "answered a request",
@@ -200,7 +201,7 @@ extension ConsulLoop {
         )
     }
 
-    /// Empty if the connection has closed or is at a later request.
+    /// The request's trace details; empty if the connection has closed or is at a later request.
     private func trace(of timing: RequestTiming) -> RequestTraceInfo {
         guard connections.all.indices.contains(timing.connection) else { return RequestTraceInfo() }
         return connections.all[timing.connection].record.trace(of: timing) ?? RequestTraceInfo()

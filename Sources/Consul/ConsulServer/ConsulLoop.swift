@@ -32,15 +32,15 @@ package final class ConsulLoop {
     private var hasModeChanged = false
     /// Receives reports of slow and traced requests.
     let watch: RequestWatch
-    /// Of the request that is being handled.
+    /// Notes about the request that is being handled.
     var notes = RequestNotes()
     var sampler: Sampler
     var connections: ConnectionTable
     /// Connections that are being refused, since there are too many.
     var refusedConnections = 0
-    /// Of logins that bind nothing.
+    /// Limits the log lines about logins that match no binding rule.
     var loginLines = LogLineLimiter()
-    /// Of parameters that a write ignores.
+    /// Limits the log lines about parameters that a write ignores.
     var parameterLines = LogLineLimiter()
     var counts: ConsulCounts
     let memberCounter = MemberCounter()
@@ -50,7 +50,7 @@ package final class ConsulLoop {
     package private(set) var status: ReplicaStatus
     /// What each request asks of `status`, which would be copied for each of these properties.
     private(set) var standing: (notServingReason: String?, isLevelDue: Bool, knowsLeader: Bool)
-    /// Of the newest snapshot.
+    /// The cluster level in the newest snapshot.
     private var stateLevel = ClusterLevel.oldest
     private var startWait = StartWait()
     /// The term in which this leader is known to have applied all earlier entries.
@@ -63,7 +63,8 @@ package final class ConsulLoop {
     /// Reused for each response head.
     var headScratch = ByteWriter(reserving: 512)
 
-    /// To a request that was admitted under less. Agents repeat an "rpc error" at another server.
+    /// The error for a request that was admitted under weaker protection than the cluster has now.
+    /// Agents repeat an "rpc error" at another server.
     package static let protectionHasRisen =
         "rpc error: the cluster's protection has risen; repeat the request"
 
@@ -249,10 +250,11 @@ package final class ConsulLoop {
     /// What a read must wait for.
     enum Wait {
         case nothing
-        /// Until this node has applied what the leader, by its lease, knows to be committed.
+        /// Wait until this node has applied what the leader, by its lease, knows to be committed.
         /// Another node may have acknowledged that to its client already.
         case leaseBarrier
-        /// Until the leader has confirmed its commit index, and this node has applied up to there.
+        /// Wait until the leader has confirmed its commit index, and this node has applied up to
+        /// there.
         case barrier
     }
 

@@ -50,11 +50,11 @@ package struct ConsulSettings: Sendable {
     package var version = ConsulVersion.reported
     package var limits = ConsulLimits()
     package var reads = ReadLimits()
-    /// Nil: all responses are built in memory.
+    /// The folder for large response bodies. If it is nil, all responses are built in memory.
     package var bodyFolder: BodyFolder?
     package var tokens = TokenSettings()
     package var coordinates = CoordinateTable()
-    /// False for `disable_coordinates`.
+    /// Whether coordinates are enabled; Consul's `disable_coordinates` turns them off.
     package var hasCoordinates = true
     let events = ServerEvents()
     package var contact = LeaderContact()

@@ -17,7 +17,7 @@ package struct ServerServices: Sendable {
     package var process: ProcessParts
     /// Which requests to report, and where to.
     package var requests: RequestWatch
-    /// Nil: off.
+    /// The audit log; nil if auditing is off.
     package var audit: AuditLog?
     let outputs = HeldOutputs()
     package var rates: RequestRateLimiter
@@ -34,8 +34,8 @@ package struct ServerServices: Sendable {
     /// Verifies a login or an auth method at a time in milliseconds since 1970, within the time
     /// limits of `LoginLimits`.
     package var verify: @Sendable (Verification, Int64, @escaping Reply<VerificationResult>) -> Void
-    /// Has this server run the checks of its catalog node from now on. Called with each
-    /// registration of one.
+    /// Makes this server run the checks of its catalog node from now on. It is called whenever one
+    /// is registered.
     package var runChecks: @Sendable () -> Void
     /// Whether a client is on this machine although its address is another, as in a container.
     package var isOnMachine: @Sendable (ClientAddress) -> Bool
@@ -48,11 +48,11 @@ package struct ServerServices: Sendable {
     package var overview: @Sendable (@escaping Reply<AdminResponse>) -> Void
     /// Reads the configuration's files again.
     package var reload: @Sendable (@escaping Reply<AdminResponse>) -> Void
-    /// Has the leader carry out an admin request.
+    /// Asks the leader to carry out an admin request.
     package var operate: @Sendable (AdminRequest, @escaping Reply<AdminResponse>) -> Void
     /// Serves a request about the peer keys.
     package var keyring: @Sendable (KeyringCall, @escaping Reply<AdminResponse>) -> Void
-    /// Told of each agent's heartbeat, and whether it has shown the key or a certificate.
+    /// Records an agent's heartbeat, and whether the agent has shown the key or a certificate.
     package var noteHeartbeat: @Sendable (_ agent: String, _ isProven: Bool) -> Void
     /// Copies the state for a client; `isStale`: this node's own.
     package var export: @Sendable (_ isStale: Bool, @escaping Reply<ExportResponse>) -> Void
@@ -114,7 +114,7 @@ package struct ServerServices: Sendable {
 /// What `consul info` says of a server beyond its `ReplicaStatus`.
 package struct NodeFacts: Sendable {
     package var lastLogTerm: UInt64 = 0
-    /// Of the newest snapshot; 0: there is none.
+    /// The index of the newest snapshot, or 0 if there is none.
     package var snapshotIndex: UInt64 = 0
     package var snapshotTerm: UInt64 = 0
     /// The entry that made the present membership.

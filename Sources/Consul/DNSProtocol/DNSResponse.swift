@@ -60,7 +60,7 @@ public struct DNSResponse: Sendable {
     /// The largest message over TCP, with Consul's margin.
     static let streamBytesMax = 65_523
 
-    /// As many answers as fit over TCP.
+    /// The most answers that can fit into a response over TCP.
     public static func streamAnswersMax(for query: Query) -> Int {
         streamBytesMax / bytesMin(query.type)
     }
@@ -112,8 +112,8 @@ public struct DNSResponse: Sendable {
         return first.cut(to: query, bytesMax)
     }
 
-    /// As many of the first `count` answers as fit, and for each of their targets one additional
-    /// record and the records that its name leads to. Nil: none fits.
+    /// A response with as many of the first `count` answers as fit, or nil if none fits. Each
+    /// target gets one additional record, and the records that its name leads to.
     private func longest(
         of count: Int,
         to query: Query,
@@ -159,7 +159,7 @@ public struct DNSResponse: Sendable {
         return first
     }
 
-    /// Without additional records, and truncated if that is not enough.
+    /// Encodes the response without additional records, and truncated if that is not enough.
     private func cut(to query: Query, _ bytesMax: Int) -> [UInt8] {
         var part = self
         part.additional = []
@@ -174,7 +174,7 @@ public struct DNSResponse: Sendable {
 
     func encoded(to query: Query) -> [UInt8] { encoded(to: query, within: .max) ?? [] }
 
-    /// Nil: it is too long. The records beyond `bytesMax` cost nothing.
+    /// Encodes the response, or returns nil as soon as it exceeds `bytesMax`.
     ///
     /// ```
     /// | id 2 | flags 2 | number of questions 2, answers 2, authority 2, additional 2 |

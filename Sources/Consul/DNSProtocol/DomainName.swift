@@ -15,7 +15,7 @@ public struct DomainName: Hashable, Sendable {
         self.wire = wire
     }
 
-    /// nil: a label is empty or longer than 63 bytes, or the name is longer than 255.
+    /// Fails if a label is empty or longer than 63 bytes, or the name is longer than 255.
     public init?(labels: [ByteString]) {
         var wire: [UInt8] = []
         for label in labels {
@@ -47,7 +47,7 @@ public struct DomainName: Hashable, Sendable {
         return labels
     }
 
-    /// With another end; nil: the name gets too long.
+    /// The name with another suffix; nil if that makes it too long.
     /// - Parameter suffix: what the name ends in.
     public func replacing(_ suffix: DomainName, with other: DomainName) -> DomainName? {
         let front = Array(wire.dropLast(suffix.wire.count))

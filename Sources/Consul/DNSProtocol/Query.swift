@@ -198,15 +198,15 @@ public struct Query: Sendable {
 }
 
 extension Query.EDNS {
-    /// Its flag in EDNS.
+    /// The DO flag, by which a client asks for DNSSEC signatures.
     static let signatures: UInt32 = 0x8000
 }
 
 extension Query.Subnet {
-    /// Its option code in EDNS.
+    /// The EDNS option code of the client subnet.
     static let option: UInt16 = 8
 
-    /// Its first address; nil: the client names none.
+    /// The subnet's first address; nil if the client names no subnet.
     public var first: IPAddress? {
         guard family > 0, prefixLength > 0 else { return nil }
         let padding = [UInt8](repeating: 0, count: (family == 1 ? 4 : 16) - address.count)

@@ -43,7 +43,7 @@ public enum RecordData: Hashable, Sendable {
     case ptr(DomainName)
     case soa(StartOfAuthority)
     case srv(weight: UInt16, port: UInt16, target: DomainName)
-    /// Of any length; encoded as strings of 255 bytes.
+    /// A text of any length, encoded as strings of up to 255 bytes.
     case txt(ByteString)
 
     public var type: RecordType {

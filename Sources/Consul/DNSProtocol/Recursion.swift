@@ -21,7 +21,7 @@ extension Query {
         return query
     }
 
-    /// False for a notification (RFC 1996), which is for this server only.
+    /// Whether recursors may get the query. A notification (RFC 1996) is for this server only.
     public var isForwardable: Bool { flags & Flags.operation == 0 }
 
     /// The query's message.

@@ -6,12 +6,12 @@ import NIOCore
 
 /// Where the resolver reads.
 enum Catalog {
-    /// On a server.
+    /// A server reads its own state.
     case state(StateCatalog)
-    /// On an agent.
+    /// An agent reads from the servers, through its cache.
     case mirror(CatalogMirror)
 
-    /// Nil: it needs a `fetch`.
+    /// The answer if it is available at once; nil if it needs a `fetch`.
     func answer(to question: CatalogQuestion, seed: UInt64) -> CatalogAnswer? {
         switch self {
         case .state(let state): state.answer(to: question, seed: seed)
@@ -55,11 +55,11 @@ package enum CatalogQuestion: Hashable, Sendable {
 package enum CatalogContent: Sendable {
     case nothing
     case node(NodeDefinition)
-    /// Also the unhealthy instances, sorted by node.
+    /// A service's instances, including the unhealthy ones, sorted by node.
     case service([ServiceEntry])
     /// What a prepared query has found, in its order, and its `DNS.TTL`.
     case query([ServiceEntry], timeToLive: ByteString)
-    /// Of an address: a node, or a service.
+    /// The result of a reverse lookup: the node, or the service, that has the address.
     case owningNode(ByteString)
     case owningService(ByteString)
 }
@@ -118,7 +118,7 @@ enum CatalogAnswer {
         if case .nothing = self { true } else { false }
     }
 
-    /// Its approximate size in a cache.
+    /// The answer's approximate size in a cache.
     var byteCount: Int {
         switch self {
         case .instances(let list): list.all.reduce(256) { $0 + $1.byteCount }

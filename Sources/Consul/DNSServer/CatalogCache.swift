@@ -22,9 +22,9 @@ struct CatalogCache: Sendable {
     }
 
     private let settings: DNSSettings
-    /// Those that the cached results were read with.
+    /// The rights that the cached results were read with.
     private var rights = Rights.all
-    /// By services, and by prepared queries without a client.
+    /// The cached answers for services, and for prepared queries without a client's address.
     private var services: [CatalogQuestion: Remembered<CatalogAnswer>] = [:]
     private var byteCount = 0
     /// All addresses that have a name, while the catalog has no index of them.
@@ -34,12 +34,12 @@ struct CatalogCache: Sendable {
         let value: Value
         /// The indexes of the last changes that could affect it.
         let indexes: (UInt64, UInt64)
-        /// Until when it is used regardless of changes (microseconds).
+        /// The time until which the value is served despite changes, in microseconds.
         var toldUntil: Int64
-        /// That were read for it.
+        /// The number of rows that were read to compute the value.
         let rowCount: Int
         let byteCount: Int
-        /// Those that the instances of a prepared query were read with, which may be its own.
+        /// The rights that a prepared query's instances were read with; it may have its own token.
         var rights: Rights?
 
         func holds(_ indexes: (UInt64, UInt64), _ now: Int64) -> Bool {
@@ -102,7 +102,7 @@ struct CatalogCache: Sendable {
         }
     }
 
-    /// Nil: the token is unknown, or has expired.
+    /// The rights of the DNS token; nil if it is unknown or has expired.
     private func currentRights(for asker: Asker, _ view: borrowing StateView) throws(StateError)
         -> Rights?
     {
@@ -215,7 +215,7 @@ struct CatalogCache: Sendable {
         )
     }
 
-    /// Nil: its token is unknown, or has expired.
+    /// The rights that a prepared query runs with; nil if its token is unknown or has expired.
     private func rights(
         of query: PreparedQuery,
         for asker: Asker,
@@ -274,8 +274,8 @@ struct CatalogCache: Sendable {
         return CatalogAnswer(content, settings)
     }
 
-    /// Below cluster level 3: reads all addresses at once, so that not each query searches the
-    /// whole catalog.
+    /// Reads the owners of all addresses at once. Below cluster level 3 each reverse lookup would
+    /// otherwise search the whole catalog.
     private mutating func allOwners(
         for asker: Asker,
         _ view: borrowing StateView

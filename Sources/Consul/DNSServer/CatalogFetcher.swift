@@ -16,7 +16,7 @@ final class CatalogFetcher {
     private final class Fetch {
         let question: CatalogQuestion
         var waiters: [Waiter] = []
-        /// Nil while it is in the queue.
+        /// The token and write count with which the read began; nil while it is in the queue.
         var origin: Origin?
         var read: PendingRead?
         var deadline: Scheduled<Void>?

@@ -19,7 +19,8 @@ final class CatalogMirror {
         /// Whether a client has asked for it since its blocking query was sent.
         var isUsed = false
         var watch: PendingRead?
-        /// Without a watch: when that ended, when servers last failed, and the entry's removal.
+        /// These three apply while there is no watch: when it ended, when the servers last failed,
+        /// and the timer that removes the entry.
         var unwatchedAt: Int64 = 0
         var failedAt: Int64?
         var expiry: Scheduled<Void>?
@@ -35,7 +36,7 @@ final class CatalogMirror {
     private var byteCount = 0
     /// Entries of names that do not exist.
     private var absentCount = 0
-    /// That of the entries.
+    /// The token that the entries were fetched with.
     private var token: ByteString = ""
 
     init(_ servers: CatalogServers, _ settings: DNSSettings, on eventLoop: any EventLoop) {
@@ -52,7 +53,7 @@ final class CatalogMirror {
 
     // MARK: Queries
 
-    /// Nil: it has to be fetched.
+    /// The cached answer, or nil if it has to be fetched.
     func answer(to question: CatalogQuestion) -> CatalogAnswer? {
         followToken()
         guard let entry = entries[question], mayServe(entry) else { return nil }
@@ -219,7 +220,8 @@ final class CatalogMirror {
         return servers.isMultiplexed() ? limits.mirroredNamesMax : limits.unmultiplexedReadsMax
     }
 
-    /// Nil: there is no room, and each query for it is a read.
+    /// Adds an entry for the question. Returns nil if there is no room; each query for it then
+    /// needs a read from the servers.
     private func admit(_ question: CatalogQuestion, _ answer: CatalogAnswer) -> Entry? {
         let limits = settings.limits
         let (capacity, bytes) = (capacity, answer.byteCount)

@@ -8,7 +8,7 @@ package struct CatalogServers {
 
     /// The secret that reads are made with.
     let token: () -> ByteString
-    /// False if each read takes a connection of its own, as with servers of 0.6.0.
+    /// Whether reads share a connection. With servers of 0.6.0 each takes its own.
     let isMultiplexed: () -> Bool
     fileprivate let send: Send
 
@@ -25,7 +25,7 @@ package struct CatalogServers {
 
 package struct CatalogRead: Equatable, Sendable {
     package let question: CatalogQuestion
-    /// False: the reply has all that the leader has committed.
+    /// Whether a stale reply will do. If not, it has all that the leader has committed.
     package let allowsStale: Bool
     /// If not 0, the reply waits for a later index, for `waitMilliseconds` at most.
     package var index: UInt64 = 0

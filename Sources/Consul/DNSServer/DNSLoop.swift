@@ -33,18 +33,19 @@ package final class DNSLoop {
     private let logger: Logger
     private var seeds: ShuffleGenerator
     package private(set) var counts = DNSCounts()
-    /// Nil if there are none.
+    /// The upstream resolvers; nil if none is configured.
     private let recursors: Recursors?
-    /// Nil on an agent, and if stale responses are allowed.
+    /// Confirms with the leader that the state is current; nil on an agent, and if stale responses
+    /// are allowed.
     private let confirmation: LeaderConfirmation?
     let turns: LoopTurns
     let senders: Senders
-    /// Nil on an agent.
+    /// The table that records the clients' load; nil on an agent.
     private let load: LoadTable?
     private var streams: [ObjectIdentifier: StreamConnection] = [:]
 
     package struct Clock {
-        /// Monotonic.
+        /// Reads the monotonic clock.
         let microseconds: () -> Int64
         let wallMilliseconds: () -> Int64
 
@@ -124,7 +125,7 @@ package final class DNSLoop {
 
     /// The response to a message.
     enum Answer {
-        /// None is sent.
+        /// No response is sent.
         case nothing
         case ready([UInt8])
         /// `complete` waits for it.
@@ -295,7 +296,7 @@ package final class DNSLoop {
         )
     }
 
-    /// nil: the response is complete, or there are no recursors.
+    /// The part of a response that needs recursors; nil if it is complete or there are none.
     private func pending(
         _ query: Query,
         by transport: Transport,
@@ -419,7 +420,7 @@ package struct DNSCounts: Sendable {
 
     package init() {}
 
-    /// By the code's name as dig shows it, in lower case.
+    /// The number of responses with each code, under dig's name for it in lower case.
     package var answers: [(code: String, count: UInt64)] {
         ResponseCode.allCases.map { (Self.name($0), byCode[Int($0.rawValue)]) }
     }

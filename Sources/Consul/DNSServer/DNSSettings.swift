@@ -25,7 +25,7 @@ package struct DNSSettings: Sendable {
     package var datagram = DNSResponse.DatagramBounds(plainAnswersMax: 3, saysTruncated: false)
     /// `a_record_limit`: instances in a response with addresses; 0: all.
     package var addressAnswersMax = 0
-    /// False for Consul's `disable_compression`.
+    /// Whether names in responses are compressed; Consul's `disable_compression` turns it off.
     package var isCompressed = true
     /// `allow_stale`; if false, a query waits for the leader's confirmation.
     package var allowsStale = true
@@ -46,13 +46,13 @@ package struct DNSSettings: Sendable {
     package struct Access: Sendable {
         package var isEnabled = false
         package var allowsByDefault = true
-        /// As policies and identities name it.
+        /// The datacenter in its original case, as policies and identities name it.
         fileprivate(set) var datacenter: ByteString = ""
 
         package init() {}
     }
 
-    /// nil: the domain leaves no room for names before it.
+    /// Fails if the domain is too long to leave room for names below it.
     package init?(datacenter: ByteString, domain: DomainName) {
         guard let domain = ServedDomain(domain) else { return nil }
         self.datacenter = datacenter.lowercased
@@ -60,7 +60,7 @@ package struct DNSSettings: Sendable {
         access.datacenter = datacenter
     }
 
-    /// Also answers for `alt_domain`.
+    /// Serves a second domain, Consul's `alt_domain`.
     /// - Returns: false if the domain leaves no room for names before it.
     package mutating func serve(alternate name: DomainName) -> Bool {
         alternate = ServedDomain(name)
@@ -122,7 +122,7 @@ package struct ServiceSecondsToLive: Sendable {
 package struct RecursorSettings: Sendable {
     /// Consul's `recursors`, by address or by name.
     package var hosts: [HostPort] = []
-    /// Those of `hosts` that are known; empty: such names are refused.
+    /// The known addresses of `hosts`. Without any, names outside the served domains are refused.
     package var addresses: [SocketAddress] = []
     /// Consul's `recursor_strategy`: asks them in random order.
     package var isRandom = false

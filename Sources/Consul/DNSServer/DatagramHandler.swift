@@ -13,9 +13,9 @@ package final class DatagramHandler: ChannelInboundHandler {
     private lazy var loop = findLoop()
     private let findLoop: () -> DNSLoop
     private let unsentBytes: (any Channel) throws -> Int
-    /// For reading, and for the queries that are answered at once.
+    /// The lane for reading, and for the queries that are answered at once.
     private let lane = Lane(share: Senders.commonShare)
-    /// From the first datagram of a read to its end.
+    /// The current turn, which lasts from the first datagram of a read to its end.
     private var turn: LoopTurns.Turn?
     private var isRemoved = false
 
@@ -129,7 +129,7 @@ extension AddressedEnvelope<ByteBuffer> {
 }
 
 extension DatagramBootstrap {
-    /// Has the kernel deliver bursts of datagrams in one call.
+    /// Configures the socket so that one system call reads a burst of datagrams.
     package func readingBursts(_ limits: DNSLimits) -> DatagramBootstrap {
         let count = limits.datagramsPerRead
         let buffers = FixedSizeRecvByteBufferAllocator(capacity: count * limits.datagramBytesMax)

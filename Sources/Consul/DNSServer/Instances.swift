@@ -9,7 +9,7 @@ import Synchronization
 final class InstanceList: Sendable {
     let all: [Instance]
     let addressCounts: AddressCounts
-    /// Made at the first lookup of a tag.
+    /// The instances by tag, built at the first lookup of one.
     private let byTag = Mutex<[ByteString: [Instance]]?>(nil)
 
     /// - Parameter isChosen: a prepared query has decided that they are healthy.
@@ -89,7 +89,7 @@ final class Instance: Sendable {
     let port: UInt16
     /// The weight for its health.
     let weight: UInt16
-    /// In lower case.
+    /// The instance's tags in lower case.
     fileprivate let tags: [ByteString]
     /// The name of its own address, for SRV records.
     let addressName: DomainName?
@@ -110,9 +110,9 @@ final class Instance: Sendable {
 
     /// The target of an instance's records.
     enum Place {
-        /// Its node's address.
+        /// The instance uses its node's address.
         case node(IPAddress)
-        /// Its own address.
+        /// The instance has its own address.
         case address(IPAddress)
         /// The address of another name; of its node, if that name is the one queried.
         case elsewhere(DomainName, IPAddress?)
@@ -177,7 +177,7 @@ final class Instance: Sendable {
         return place
     }
 
-    /// Its approximate size, including the names of its targets.
+    /// The instance's approximate size in memory, including the names of its targets.
     var byteCount: Int {
         (metadata + tags + [identity.address]).reduce(1_024) { $0 + $1.bytes.count + 64 }
     }

@@ -12,7 +12,7 @@ final class LeaderConfirmation: LoopClient {
     private let eventLoop: any EventLoop
     private let limits: DNSLimits
     private lazy var slot = replica.attach(self)
-    /// Those that the barrier under way is for, and those that came after it was sent.
+    /// The waiters that the barrier under way covers, and those that came after it was sent.
     private var current: [Waiter] = []
     private var next: [Waiter] = []
     private var currentTag: UInt32 = 0

@@ -5,7 +5,7 @@ import ConsulProtocol
 struct PreparedAnswer {
     let instances: [Instance]
     let addressCounts: AddressCounts
-    /// False: they are to be shuffled.
+    /// Whether the instances' order must be kept. If not, they are shuffled.
     let isOrdered: Bool
     let secondsToLive: UInt32
 }

@@ -88,7 +88,7 @@ final class RecursorExchange: ChannelInboundHandler {
         finish(.silence)
     }
 
-    /// Such as a closed port.
+    /// A socket error, such as a closed port, counts as no reply.
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         finish(.silence)
     }

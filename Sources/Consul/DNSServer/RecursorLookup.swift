@@ -15,7 +15,7 @@ package enum RecursorLookup {
             .first { address(of: $0) != nil || isHostName($0.host) }
     }
 
-    /// Nil for a host name.
+    /// The recursor's address if its host is numeric; nil for a host name.
     package static func address(of recursor: HostPort) -> SocketAddress? {
         SocketAddress(numericHost: recursor.host, port: recursor.port)
     }
@@ -69,7 +69,7 @@ package enum RecursorLookup {
             }
         }
         async let _: Void = {
-            // It is cancelled when all have answered.
+            // This timeout is cancelled when all lookups have finished.
             try? await Task.sleep(for: .milliseconds(milliseconds))
             sink.finish()
         }()

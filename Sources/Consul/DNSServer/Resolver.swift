@@ -209,7 +209,7 @@ struct Resolver {
         let name: DomainName
         let type: RecordType
         let depth: Int
-        /// Also of the records behind its aliases.
+        /// The TTL of the service's records, and of the records that its aliases lead to.
         let secondsToLive: UInt32
         let addressesMax: Int
         var keepsOrder = false

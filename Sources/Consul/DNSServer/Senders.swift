@@ -13,7 +13,7 @@ final class Senders {
     struct Job {
         /// The memory of its datagram.
         var byteCount = 0
-        /// Is flushed at the end of the turn.
+        /// The channel to flush at the end of the turn.
         var channel: (any Channel)?
         let perform: () -> Void
     }
@@ -30,7 +30,7 @@ final class Senders {
 
     private let turns: LoopTurns
     private let limits: DNSLimits
-    /// For the work that does not wait.
+    /// The lane for work that is done at once, without queueing.
     private let lane = Lane(share: Senders.commonShare)
     private var clients: [IPAddress?: LoadClient] = [:]
     private var latest: LoadClient?
@@ -109,7 +109,8 @@ final class Senders {
 }
 
 extension SocketAddress {
-    /// Without making its text. A dual-stack socket's clients of IPv4 have their own addresses.
+    /// The IP address, read without formatting it as text. The IPv4 clients of a dual-stack socket
+    /// get their unmapped addresses.
     var senderAddress: IPAddress? {
         switch self {
         case .v4(let socket): return .v4(AddressBits.of(socket.address))

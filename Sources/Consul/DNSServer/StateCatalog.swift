@@ -21,7 +21,7 @@ final class StateCatalog {
     private struct Fetch {
         let read: LongRead<Found>
         let waiters: [Waiter]
-        /// The read's snapshot may be too old for these.
+        /// The waiters that came after the read began, whose snapshot may be too old for them.
         var latecomers: [Waiter] = []
     }
 
@@ -70,8 +70,8 @@ final class StateCatalog {
         cache = CatalogCache(settings: settings)
     }
 
-    /// False while the state is corrupt, may lack the cluster's protection, or is older than
-    /// Consul's `max_stale`.
+    /// Whether the state may be served. It may not while it is corrupt, may lack the cluster's
+    /// protection, or is older than Consul's `max_stale`.
     var isServing: Bool {
         let status = replica.status
         guard status.notServingReason == nil, status.knowsProtection else { return false }

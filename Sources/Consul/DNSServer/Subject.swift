@@ -12,8 +12,9 @@ enum Subject {
     /// A service's virtual address, which it has in a service mesh only.
     case virtualAddress
 
-    /// nil: no valid name. The last label that names a kind divides the name. It may be followed by
-    /// a place. Names that begin with "_" need no "service" in SRV queries (RFC 2782).
+    /// Parses the labels before the domain, and fails if they form no valid name. The last label
+    /// that names a kind divides the name. It may be followed by a place. Names that begin with "_"
+    /// need no "service" in SRV queries (RFC 2782).
     init?(_ labels: [ByteString], _ type: RecordType, datacenter: ByteString) {
         guard
             let place = labels.lastIndex(where: {
@@ -89,7 +90,7 @@ enum Kind: String, CaseIterable {
 /// (`ap`) and sameness groups (`sg`) are invalid.
 private enum Locality {
     case here
-    /// In a datacenter or peer, none of which is known.
+    /// The name refers to another datacenter or a peer, and Roost knows none.
     case elsewhere
     case invalid
 

@@ -3,7 +3,7 @@ import DNSProtocol
 
 /// The zone that a name belongs to.
 enum Zone {
-    /// Below a served domain; the labels before it are in lower case.
+    /// The name is below a served domain; the labels before it are in lower case.
     case own([ByteString], ServedDomain)
     case reverse
     case foreign
@@ -21,14 +21,14 @@ enum Zone {
 /// A domain that this server answers for, and the names of its zone. A class, because every lookup
 /// has a reference to it.
 final class ServedDomain: Sendable {
-    /// In lower case.
+    /// The domain in lower case.
     let name: DomainName
     let labels: [ByteString]
     /// The zone's name server and mail address.
     let server: DomainName
     let mailbox: DomainName
 
-    /// nil: the domain leaves no room for names before it.
+    /// Fails if the domain is too long to leave room for names below it.
     init?(_ name: DomainName) {
         let name = name.lowercased
         guard name.wire.count <= DNSLimits.domainBytesMax,

@@ -32,7 +32,7 @@ package final class CoordinateTable: Hashable, Sendable {
     }
 
     private struct Contents {
-        /// By the node's name in lower case.
+        /// The coordinates, by the node's name in lower case.
         var entries: [ByteString: Entry] = [:]
         var sequence: UInt64 = 0
 
@@ -62,7 +62,7 @@ package final class CoordinateTable: Hashable, Sendable {
         return contents.withLock { $0.entries[key]?.coordinate }
     }
 
-    /// It replaces the node's coordinate, also one from a server whose clock is ahead.
+    /// Replaces the node's coordinate, even one stamped by a server whose clock is ahead.
     package func set(_ coordinate: Coordinate, of node: ByteString, at time: Int64) {
         guard coordinate.isValid else { return }
         let key = node.lowercased

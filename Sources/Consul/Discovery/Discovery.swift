@@ -9,6 +9,6 @@ package enum DiscoveryLimits {
     static let coordinatesMax = 200_000
     /// A coordinate that nobody has repeated for so long is forgotten.
     static let coordinateMillisecondsMax: Int64 = 86_400_000
-    /// After so many bytes a server ends its response to another.
+    /// The size at which a server ends a page of coordinates for another server.
     package static let coordinatePageBytesMax = 256 << 10
 }

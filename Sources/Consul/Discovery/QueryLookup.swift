@@ -8,12 +8,13 @@ package import StateMachine
 /// What a name or ID leads to among the prepared queries.
 package enum QueryLookup {
     case missing
-    /// In Consul's words.
+    /// The lookup has failed, with Consul's error text.
     case failed(String)
     /// A template is rendered.
     case found(PreparedQuery, createIndex: UInt64, modifyIndex: UInt64)
 
-    /// By its ID, else by its name, else the template whose name is the longest prefix.
+    /// Finds a query by its ID, else by its name, else the template whose name is the longest
+    /// prefix.
     package init(_ asked: ByteString, in view: borrowing StateView) throws(StateError) {
         self = .missing
         if asked.bytes.isEmpty {
@@ -55,7 +56,7 @@ package enum QueryLookup {
 
 extension ObjectRecord {
     package func query(in view: borrowing StateView) throws(StateError) -> PreparedQuery {
-        // For parsing its JSON, and for filling a template's fields.
+        // The steps pay for parsing the query's JSON and filling a template's fields.
         try view.spend(steps: 16 * object.value.count)
         do throws(DecodeError) { return try PreparedQuery(stored: object) } catch {
             throw .damaged(table: "meta", detail: "prepared query \(object.name): \(error.text)")

@@ -14,7 +14,7 @@ package struct Vicinity: Hashable, Sendable {
         self.table = table
     }
 
-    /// By the `Near` of a prepared query; nil: it names no node.
+    /// Resolves the `Near` of a prepared query, and fails if it names no node.
     /// - Parameters:
     ///   - agent: what `_agent` means.
     ///   - client: `_ip` means the node that has this address.

@@ -9,17 +9,18 @@ public struct Filter: Sendable {
         case and(Term, Term)
         case or(Term, Term)
         case not(Term)
-        /// Its place in `conditions`.
+        /// A single condition, by its position in `conditions`.
         case condition(Int)
     }
 
     private var root = Term.condition(0)
     private var conditions: [FilterCondition] = []
-    /// Of all regular expressions together. A short text can expand to thousands of steps.
+    /// The compiled size of all regular expressions together. A short text can expand to thousands
+    /// of steps.
     public private(set) var stepCount = 0
     /// The most steps that a byte of a record's JSON can take.
     package private(set) var stepsPerByte = 0
-    /// Of the fields that are matched with a regular expression.
+    /// The selectors of the fields that are matched with a regular expression.
     package private(set) var matchedSelectors: [[String]] = []
 
     /// Parses and validates a filter; the error is the text of Consul's 500.

@@ -24,7 +24,7 @@ public struct FilterMatch: Equatable, Sendable {
     /// "" for `is empty` and `is not empty`.
     public var value: String
 
-    /// As go-bexpr prints it.
+    /// The selector as go-bexpr prints it.
     public var selectorText: String { selector.joined(separator: ".") }
 }
 

@@ -31,7 +31,7 @@ package struct FilterPattern: Sendable {
         case wordBoundary
         case noWordBoundary
 
-        /// nil is an end of the text.
+        /// Whether the anchor matches between two characters; nil stands for an end of the text.
         func holds(between before: Unicode.Scalar?, and after: Unicode.Scalar?) -> Bool {
             switch self {
             case .textStart: before == nil
@@ -78,7 +78,7 @@ package struct FilterPattern: Sendable {
 
     private(set) var steps: [Step] = []
     let classes: [PatternClass]
-    /// With the whole match; 0: none are captured.
+    /// The number of captured groups, including the whole match; 0 if nothing is captured.
     let groupCount: Int
     /// Whether a match can begin only at the start of the text.
     private(set) var isAnchored = false

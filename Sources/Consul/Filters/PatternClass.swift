@@ -15,10 +15,11 @@ struct PatternClass {
 
     /// A bit for each character of ASCII that matches.
     private(set) var ascii: UInt128 = 0
-    /// Sorted, and apart from each other.
+    /// The class's ranges of code points, sorted and disjoint.
     private var ranges: [ClosedRange<UInt32>] = []
     private var categories: UInt32 = 0
-    /// Each is there once, and a character is in few of them, so a search ends soon.
+    /// The negated sets of categories. They are distinct, and a character is in few of them, so a
+    /// search ends soon.
     private var negatedCategories: [UInt32] = []
     private let isNegated: Bool
     private let foldsCase: Bool
@@ -191,7 +192,7 @@ extension PatternClass.Part {
         $0[$1.element.name.prefix(1), default: 0] |= 1 << $1.offset
     }
 
-    /// Without Cn, which Go lacks.
+    /// Unicode's general categories, without Cn, which Go lacks.
     private static let categories: [(name: String, category: Unicode.GeneralCategory)] = [
         ("Cc", .control), ("Cf", .format), ("Co", .privateUse), ("Cs", .surrogate),
         ("Ll", .lowercaseLetter), ("Lm", .modifierLetter), ("Lo", .otherLetter),

@@ -18,13 +18,13 @@ struct PatternReader {
 
     /// Flags set by `(?flags)`, valid to the end of the group.
     private struct Flags {
-        /// i
+        /// The flag `(?i)`.
         var foldsCase = false
-        /// m
+        /// The flag `(?m)`.
         var isMultiline = false
-        /// s
+        /// The flag `(?s)`.
         var dotTakesNewline = false
-        /// U
+        /// The flag `(?U)`.
         var swapsGreed = false
 
         /// Sets a flag; false: unknown.

@@ -8,7 +8,7 @@ package enum CheckSource: Sendable {
     case remote
 }
 
-/// Whose commands are run. A check with any other command is critical, and says why.
+/// Which checks may run commands. Any other check with a command is critical, and says why.
 package enum ScriptPolicy: Sendable {
     case disabled
     /// `enable_local_script_checks`.

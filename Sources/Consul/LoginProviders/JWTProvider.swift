@@ -5,13 +5,13 @@ import LoginRules
 /// The keys of one auth method of type jwt.
 actor JWTProvider {
     private let config: JWTConfig
-    /// Nil if the keys are in the method itself.
+    /// Fetches the provider's keys; nil if the keys are in the method itself.
     private let client: ProviderClient?
     private var keys: [SigningKey] = []
     private var discoveredAlgorithms = JWTConfig.algorithms
-    /// Logins that need keys share one.
+    /// The fetch of keys in progress, which all logins that need keys share.
     private var loading: Task<Void, Never>?
-    /// The error of the last one.
+    /// The error of the last fetch.
     private var failure: LoginError?
     private var age = KeyAge()
     private let began = ContinuousClock.now
@@ -62,7 +62,7 @@ actor JWTProvider {
         return keys.contains { $0.hasSigned(token) }
     }
 
-    /// In milliseconds.
+    /// The milliseconds since `began`.
     private var elapsed: Int64 { Int64((ContinuousClock.now - began) / .milliseconds(1)) }
 
     private func load() async {

@@ -17,7 +17,7 @@ package actor LoginVerifier {
         case kubernetes(KubernetesProvider)
     }
 
-    /// By the method's ID.
+    /// The cached providers, by the method's ID.
     private var providers: [ByteString: (method: AuthMethodDefinition, provider: Provider)] = [:]
     private var pending: [ByteString: Int] = [:]
     private var pendingCount = 0
@@ -89,5 +89,5 @@ package actor LoginVerifier {
     }
 }
 
-/// Whose a credential is, or why it is refused. A provider that cannot tell throws.
+/// The identity that a credential proves, or why it is refused. A provider that cannot tell throws.
 typealias Verdict = Result<LoginIdentity, LoginError>

@@ -4,7 +4,7 @@ import LoginRules
 
 /// A public key, with the algorithms that its type allows. A token only chooses among those.
 struct SigningKey: Sendable {
-    /// Empty: it is tried whichever key a token names.
+    /// The key's ID. A key without one is tried whichever key a token names.
     private var id: ByteString = ""
     private var algorithms: [any JWTAlgorithm] = []
 

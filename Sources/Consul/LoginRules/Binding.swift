@@ -6,7 +6,7 @@ package import LogCommands
 
 /// What one binding rule grants to one login.
 package enum Binding: Hashable, Sendable {
-    /// By name. One that does not exist is passed over.
+    /// Binds the role with this name. A role that does not exist is skipped.
     case role(ByteString)
     case policy(ByteString)
     case identity(ACLIdentity)

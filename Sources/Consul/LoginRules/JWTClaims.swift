@@ -73,7 +73,7 @@ package struct JWTClaims {
         }
     }
 
-    /// Nil if it is missing or zero.
+    /// A time claim in seconds; nil if it is missing or zero.
     private func time(_ name: String) throws(DecodeError) -> Double? {
         guard let value = claims[member: name] else { return nil }
         guard case .number(let text) = value, let seconds = Double(text), seconds.isFinite else {
@@ -94,7 +94,7 @@ package struct JWTClaims {
         }
     }
 
-    /// By its name, or by a JSON pointer (RFC 6901).
+    /// Finds a claim by its name, or by a JSON pointer (RFC 6901).
     private func claim(_ name: String) -> JSONValue? {
         guard name.hasPrefix("/") else { return claims[member: name] }
         var value: JSONValue? = claims
@@ -121,7 +121,7 @@ package struct JWTClaims {
         return name
     }
 
-    /// Numbers lose their fraction.
+    /// A claim's value as text. Numbers lose their fraction.
     private static func text(_ value: JSONValue, of claim: String) throws(DecodeError) -> ByteString
     {
         switch value {

@@ -20,7 +20,8 @@ package struct KeyAge: Sendable {
         triedAt.map { now - $0 >= LoginLimits.refetchMillisecondsMin } ?? true
     }
 
-    /// Whoever can keep the provider from a server must not keep a withdrawn key valid for good.
+    /// Whether the fetched keys are still valid. They expire so that an attacker who blocks the
+    /// provider cannot keep a withdrawn key valid forever.
     package func keysCount(at now: Int64) -> Bool {
         fetchedAt.map { now - $0 < LoginLimits.keyLifeMillisecondsMax } ?? false
     }

@@ -13,7 +13,7 @@ package struct LoginIdentity: Sendable {
     private let schema: FilterSchema
     private let fields: [String: [JSONMember]]
 
-    /// Of a JWT.
+    /// Creates the identity from the mapped claims of a JWT.
     /// - Parameter values: nil for a claim that the token lacks.
     init(values: [(name: String, value: ByteString?)], lists: [JSONMember]) {
         var present: [JSONMember] = []

@@ -73,11 +73,11 @@ extension JSONValue {
         return value == JSONValue.null ? nil : value
     }
 
-    /// Empty unless the member is a string.
+    /// The member's text; empty if it is missing or not a string.
     subscript(text name: String) -> ByteString {
         if case .string(let text)? = self[member: name] { text } else { "" }
     }
 
-    /// Its elements, or itself as the only one.
+    /// An array's elements, or any other value as a list of one.
     var asList: [JSONValue] { if case .array(let elements) = self { elements } else { [self] } }
 }

@@ -42,24 +42,25 @@ package enum MethodConfig: Sendable {
 }
 
 package struct JWTConfig: Sendable {
-    /// None is symmetric, so a public key can never serve as a secret.
+    /// The accepted signature algorithms. None is symmetric, so a public key can never serve as a
+    /// secret.
     package static let algorithms: [ByteString] = [
         "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA",
     ]
 
-    /// PEM.
+    /// The public keys in PEM format.
     package private(set) var publicKeys: [ByteString] = []
     package private(set) var keySetURL: ByteString = ""
     package private(set) var discoveryURL: ByteString = ""
-    /// PEM, for whichever URL is set; empty: the system's.
+    /// The CA certificates in PEM format, for whichever URL is set. Empty means the system's.
     package private(set) var authorities: ByteString = ""
-    /// Empty: those that a discovered provider names, or else all.
+    /// The allowed algorithms. Empty means those that a discovered provider names, or else all.
     package private(set) var supportedAlgorithms: [ByteString] = []
     var issuer: ByteString = ""
     var audiences: [ByteString] = []
     var claimMappings: [ClaimMapping] = []
     var listMappings: [ClaimMapping] = []
-    /// Seconds.
+    /// The leeways are in seconds.
     var expirationLeeway = 150.0
     var notBeforeLeeway = 150.0
     var clockSkewLeeway = 60.0
@@ -129,9 +130,9 @@ package struct JWTConfig: Sendable {
 }
 
 package struct KubernetesConfig: Sendable {
-    /// Of the API server, without a slash at its end.
+    /// The API server's URL, without a trailing slash.
     package private(set) var url = ""
-    /// PEM.
+    /// The CA certificates in PEM format.
     package private(set) var authorities: ByteString = ""
     /// A secret: the JWT of the service account that may review tokens.
     package private(set) var reviewerToken = ""

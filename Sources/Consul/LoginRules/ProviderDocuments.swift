@@ -10,7 +10,7 @@ package struct WebKey: Sendable {
     }
 
     package var id: ByteString
-    /// The only one that it may be used with; empty: any that fits.
+    /// The only algorithm that the key may be used with. Empty allows any that fits.
     package var algorithm: ByteString
     package var material: Material
 

@@ -9,12 +9,12 @@ import JSON
 /// ```
 package struct SignedToken: Sendable {
     package let algorithm: ByteString
-    /// Empty: none.
+    /// The header's `kid`; empty if there is none.
     package let keyID: ByteString
     /// What the signature is of.
     package let signedPart: [UInt8]
     package let signature: [UInt8]
-    /// The whole, without the white space that files have around it.
+    /// The whole token, without the white space that files have around it.
     package let text: String
     let payload: [UInt8]
 

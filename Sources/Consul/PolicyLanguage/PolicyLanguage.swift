@@ -12,6 +12,7 @@ package struct PolicyError: Error, Equatable, CustomStringConvertible, Sendable 
 enum PolicyLimits {
     /// More than fit the 512 KiB that Consul suggests as the limit of a log entry.
     static let rulesMax = 20_000
-    /// Of all rules together: a list of blocks repeats its name for each.
+    /// The limit for the names of all rules together. They can exceed the policy's text, since a
+    /// list of blocks repeats its name for each.
     static let nameBytesMax = 4 << 20
 }

@@ -2,12 +2,13 @@ package import Bytes
 package import ConsulACL
 import HCL
 
-/// As in Consul, keys and levels are read in any case, and unknown keys are ignored. An attribute
-/// may be repeated only with the same value: a reader could take either for the one that counts.
+/// Parses the rules of an ACL policy. As in Consul, keys and levels are read in any case, and
+/// unknown keys are ignored. An attribute may be repeated only with the same value: a reader could
+/// take either for the one that counts.
 package struct PolicyParser {
     private var rules: [AccessRule] = []
     private var nameBytes = 0
-    /// Of resources without names.
+    /// The access levels given for resources that have no names, such as `operator`.
     private var settings: [AccessRight.Resource: (word: String, place: SourceValue)] = [:]
 
     package static func parse(_ text: ByteString) throws(PolicyError) -> [AccessRule] {

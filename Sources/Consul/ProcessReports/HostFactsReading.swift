@@ -4,7 +4,7 @@ import Platform
 import ProcessOutputs
 
 extension HostFacts {
-    /// In Go's words, for `consul info`.
+    /// The architecture, system and processor count under Go's names, for `consul info`.
     static var runtime: [String: String] {
         #if arch(arm64)
             let architecture = "arm64"

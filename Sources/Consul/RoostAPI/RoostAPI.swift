@@ -16,7 +16,7 @@ package import NIOCore
 /// streams and history), `Undo` (undo, rewind, and deletions with a preview), `Search`, `Load`
 /// (who causes it).
 package final class RoostLoop {
-    /// For the `ConsulLoop` of the same event loop.
+    /// The extension to pass to the `ConsulLoop` of the same event loop.
     package let api: APIExtension
     private let streams: ChangeStreams
 

@@ -10,14 +10,15 @@ package struct AllowedHosts: Equatable, Sendable {
     /// Patterns of the same kind that need no listing.
     private var own = Self.reservedDomains.map { "*.\($0)" }
 
-    /// Never in the public DNS (RFC 6761, 6762, 8375; ICANN's resolution 2024.07.29.06).
+    /// Domains that are never in the public DNS (RFC 6761, 6762, 8375; ICANN's resolution
+    /// 2024.07.29.06).
     private static let reservedDomains = ["localhost", "local", "home.arpa", "internal"]
 
     package static let expected = "host names without a port, *.DOMAIN or *, comma-separated"
 
     package init() {}
 
-    /// Nil if the text is not as `expected`.
+    /// Fails if the text does not have the form that `expected` describes.
     package init?(_ text: String) {
         listed = text.split { $0 == "," || $0 == " " }.map(Self.normalized)
         let isValid = listed.allSatisfy { pattern in

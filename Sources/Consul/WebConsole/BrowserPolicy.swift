@@ -19,7 +19,7 @@ package struct BrowserPolicy: Sendable {
         self.hosts = hosts
         allowedOrigin = headers.value(of: "Access-Control-Allow-Origin")?.lowercased()
         let methods = headers.value(of: "Access-Control-Allow-Methods") ?? ""
-        // These change nothing, and need no mention.
+        // These three methods change nothing, so the header need not list them.
         allowedMethods = ["GET", "HEAD", "OPTIONS"] + methods.split { ", ".contains($0) }
     }
 
@@ -44,7 +44,8 @@ package struct BrowserPolicy: Sendable {
             + "and restart."
     }
 
-    /// With `*` a rebound page passes too, and so gets no more than any other page.
+    /// Whether the configured CORS headers allow the request. With `*`, a page that uses DNS
+    /// rebinding passes too, but gets no more than any other page.
     private func isAllowedByCORS(_ request: RequestHead) -> Bool {
         guard let allowedOrigin, let origin = request.field("origin") else { return false }
         guard allowedOrigin == "*" else { return allowedOrigin == origin.lowercased() }

@@ -21,7 +21,7 @@ struct ConsoleFile: Sendable {
             .contains { $0 == "*" || $0 == tag || $0 == tag.dropFirst(2) }
     }
 
-    /// By name.
+    /// The console's files that are compiled into the program, by name.
     static let embedded: [String: ConsoleFile] = {
         var files: [String: ConsoleFile] = [:]
         for file in 0..<console_file_count() {

@@ -70,7 +70,7 @@ package struct ConsolePages: Sendable {
         return nil
     }
 
-    /// Nil if the request is not for the console.
+    /// The console's response, or nil if the request is not for the console.
     /// - Parameter refusal: what a browser that is refused gets in place of the facts. The files
     ///   hold no data, and are what shows it the reason.
     func response(to request: RequestHead, refusal: Response? = nil) -> Response? {
@@ -122,7 +122,7 @@ package struct ConsolePages: Sendable {
         return Response(head: head, body: file.content)
     }
 
-    /// Never stored: it may depend on Accept, and on settings.
+    /// A redirect that must not be cached, since it may depend on Accept and on settings.
     private static func redirect(_ status: Int, to location: String) -> Response {
         var head = ResponseHead(status: status)
         head.varies = false
@@ -143,7 +143,7 @@ package struct ContentPath: Equatable, Sendable {
     package static let expected =
         "a path of letters, digits, - and _ beside the API's, such as /ui/"
 
-    /// Nil if the text is not as `expected`. Slashes at its ends are optional; "": /ui/.
+    /// Fails if the text is not as `expected`. Slashes at its ends are optional, and "" means /ui/.
     package init?(_ text: String) {
         segments = text.isEmpty ? ["ui"] : text.split(separator: "/")
         guard text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "/-_".contains($0)) }),
@@ -151,6 +151,6 @@ package struct ContentPath: Equatable, Sendable {
         else { return nil }
     }
 
-    /// With both slashes.
+    /// The path with its leading and trailing slash.
     var text: String { "/" + segments.map { "\($0)/" }.joined() }
 }

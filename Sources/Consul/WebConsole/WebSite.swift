@@ -11,7 +11,7 @@ package import HTTP
 /// `ConsulBookmark` (the views for links to Consul's page).
 package struct WebSite: Sendable {
     package var browsers: BrowserPolicy
-    /// Nil: off.
+    /// The console's pages; nil if the console is disabled.
     package var console: ConsolePages?
 
     package init(browsers: BrowserPolicy = BrowserPolicy(), console: ConsolePages? = nil) {
@@ -19,7 +19,7 @@ package struct WebSite: Sendable {
         self.console = console
     }
 
-    /// Nil if the request is for the API, and may go there.
+    /// A console page or a refusal; nil if the request may go on to the API.
     /// - Parameter isSecure: whether the connection has TLS.
     package func response(to request: RequestHead, isSecure: Bool) -> Response? {
         let reason = browsers.refusal(of: request, isSecure: isSecure)

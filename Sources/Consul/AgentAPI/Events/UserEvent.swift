@@ -14,7 +14,7 @@ package struct UserEvent: Equatable, Sendable {
     package var nodeFilter = ""
     package var serviceFilter = ""
     package var tagFilter = ""
-    /// That of its entry, in place of Consul's Lamport time; 0 until it is stored.
+    /// The index of the event's entry, which replaces Consul's Lamport time; 0 until it is stored.
     package var index: UInt64 = 0
 
     package init(id: UUIDValue, name: ByteString) {

@@ -7,7 +7,7 @@ package import LogCommands
 /// What /v1/agent/self says of a server or an agent.
 package struct AgentIdentity {
     let node: NodeDefinition
-    /// A server's; nil for an agent.
+    /// A server's peer port; nil for an agent.
     package var peerPort: Int?
     package var coordinate = Coordinate()
     package var hasACLs = false
@@ -108,7 +108,7 @@ extension AgentStore {
         json.member("NodeName", node)
         json.member("PrimaryDatacenter", datacenter)
         if let port = own.peerPort {
-            // What others join by.
+            // Other nodes join by this address.
             let address = HostPort(host: own.node.address.text, port: port)
             json.member("SerfAdvertiseAddrLAN", ByteString("tcp://\(address.text)"))
         }

@@ -7,7 +7,7 @@ import JSON
 
 /// A server or an agent, as Serf describes it.
 package struct AgentMember {
-    /// Serf's numbers.
+    /// A member's status, numbered as in Serf.
     package enum Status: Int {
         case alive = 1
         case left = 3
@@ -17,7 +17,7 @@ package struct AgentMember {
     package var name: ByteString
     package var address: ByteString
     package var id: ByteString
-    /// A server's; nil for an agent.
+    /// A server's peer port; nil for an agent.
     package var peerPort: Int?
     package var status = Status.alive
 

@@ -17,15 +17,15 @@ package struct HostFacts: Sendable {
 
     package var name = ""
     package var uptimeSeconds = 0
-    /// Such as "debian" and "13".
+    /// The distribution and its version, such as "debian" and "13".
     package var platform = ""
     package var platformVersion = ""
     package var kernelVersion = ""
     package var processorModel = ""
     package var processorCount = 0
-    /// Free is what programs can still get. Nil: unknown.
+    /// The machine's memory, or nil if unknown. "Free" is what programs can still get.
     package var memory: Space?
-    /// Of the root file system.
+    /// The space of the root file system.
     package var disk: Space?
 
     package init() {}

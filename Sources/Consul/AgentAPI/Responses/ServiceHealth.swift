@@ -32,7 +32,7 @@ struct ServiceHealth {
         }
     }
 
-    /// By their service's ID; "": the node's.
+    /// The checks by service ID. The node's own checks are under the empty ID.
     private let checks: [ByteString: [CheckDefinition]]
     private let datacenter: ByteString
 
@@ -58,7 +58,8 @@ struct ServiceHealth {
         return status
     }
 
-    /// In text format the reason is a JSON string, as in Consul.
+    /// The 404 response for an unknown service ID. In text format the reason is a JSON string, as
+    /// in Consul.
     static func notFound(_ id: ByteString, asText: Bool) -> Response {
         let reason = "ServiceId \(id) not found"
         var json = JSONWriter()

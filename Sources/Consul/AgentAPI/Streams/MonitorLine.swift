@@ -62,7 +62,7 @@ package struct MonitorLine: Sendable {
         return line
     }
 
-    /// With its end; one line, whatever texts of clients it has.
+    /// The line with its final newline. Escaping keeps a client's text from adding lines.
     func bytes(asJSON: Bool) -> [UInt8] {
         let line = asJSON ? PrintableText.escapingJSON(json) : PrintableText.escaping(text)
         return Array("\(line)\n".utf8)
@@ -70,7 +70,7 @@ package struct MonitorLine: Sendable {
 
     private var sortedFields: [(key: String, value: String)] { fields.sorted { $0.key < $1.key } }
 
-    /// Without its zone, and with three digits of the second's fraction.
+    /// The time to the millisecond, without a time zone.
     private var timestamp: String {
         let whole = HTTPDate.jsonText(milliseconds: time - time % 1_000).dropLast()
         return "\(whole).\(String(1_000 + max(0, time) % 1_000).dropFirst())"

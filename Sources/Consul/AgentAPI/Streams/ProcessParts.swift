@@ -3,7 +3,8 @@ package import MetricTypes
 
 /// What the API shows of the process itself, in a server and in an agent.
 package struct ProcessParts: Sendable {
-    /// Milliseconds since 1970. Events that were fired earlier are not for this process.
+    /// When the process started, in milliseconds since 1970. Events that were fired earlier are not
+    /// for this process.
     package let startedAt: Int64
     package let streams = StreamHub()
     package let host: @Sendable () -> HostFacts
@@ -36,7 +37,7 @@ package struct MetricsInterval: Sendable {
     /// Milliseconds since 1970.
     package let began: Int64
     package let ended: Int64
-    /// At its end.
+    /// The metrics' values at the end of the interval.
     package let metrics: [Metric]
     /// Counters and distributions of the interval alone.
     package let changes: [Metric]
@@ -60,7 +61,7 @@ package struct MetricsInterval: Sendable {
         return found
     }
 
-    /// As /v1/agent/metrics has it.
+    /// The interval in the format of /v1/agent/metrics.
     package var json: [UInt8] {
         MetricsBody.json(
             began: began / 1_000,

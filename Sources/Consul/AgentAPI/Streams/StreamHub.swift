@@ -12,7 +12,7 @@ package enum AgentStream: Hashable, Sendable {
     /// The connection ends with the stream.
     package func head(isChunked: Bool, isVersion10: Bool) -> ResponseHead {
         var head = ResponseHead(content: self == .metrics ? .json : .text)
-        // The second keeps nginx from holding lines back.
+        // X-Accel-Buffering keeps nginx from holding lines back.
         head.fields = [
             HeaderField("Cache-Control", "no-store"), HeaderField("X-Accel-Buffering", "no"),
         ]

@@ -29,12 +29,12 @@ package final class StreamPump {
     private let hub: StreamHub
     private let number: Int
     private let wake: @Sendable () -> Void
-    /// Nil once it is closed.
+    /// Where the stream is written; nil once the pump is closed.
     private var outlet: Outlet?
     /// Whether a piece is on its way.
     package private(set) var isBusy = false
 
-    /// Nil if there are too many.
+    /// Fails if too many streams are open.
     /// - Parameter wake: has the connection's thread call `resume` soon, and not at once.
     package init?(
         _ stream: AgentStream,

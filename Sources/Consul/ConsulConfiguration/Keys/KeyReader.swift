@@ -3,7 +3,7 @@ import Settings
 
 /// A key's value in one source.
 struct Assignment: Equatable, Sendable {
-    /// As in `KnownKeys`.
+    /// The key's path, spelled as in `KnownKeys`.
     let key: String
     var value: SourceValue
     /// PATH:LINE, or a flag.

@@ -7,7 +7,8 @@ enum KnownKeys {
     struct Key: Sendable {
         let kind: ValueKind
         let use: KeyUse
-        /// Of a flag: true, not false, says what Roost does anyway.
+        /// Whether Roost always behaves as if this flag were true, so that only false asks for a
+        /// change.
         var holdsAnyway = false
 
         /// Whether the value asks for something that is not so without the key.
@@ -137,7 +138,7 @@ enum KeyUse: Sendable {
     case setting(Setting, ConsulKey.Form)
     /// A translation reads it, with others. If none uses it, a warning gives this reason.
     case combined(otherwise: String)
-    /// Has no effect, which a warning says with this reason.
+    /// The key has no effect in Roost. A warning gives this reason.
     case absent(String)
     /// An error with this reason, since the server would do something else than is meant.
     case refused(String)

@@ -22,7 +22,7 @@ struct MergedKeys {
         assignments[assignment.key] = merged
     }
 
-    /// Sorted by key.
+    /// All assignments, sorted by key.
     var all: [Assignment] { assignments.values.sorted { $0.key < $1.key } }
 
     /// Where the key is set; the key itself if nowhere.

@@ -15,7 +15,7 @@ package struct HostInterface: Equatable, Sendable {
         package static let running = Flags(rawValue: 0x40)
         package static let multicast = Flags(rawValue: 0x1000)
 
-        /// As Go prints them: "up|loopback".
+        /// The flags as Go prints them: "up|loopback".
         var text: String {
             let names: [(flag: Flags, name: String)] = [
                 (.up, "up"), (.broadcast, "broadcast"), (.loopback, "loopback"),

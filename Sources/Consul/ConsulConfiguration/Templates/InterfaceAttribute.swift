@@ -23,7 +23,7 @@ enum InterfaceAttribute: String, CaseIterable {
         return text
     }
 
-    /// Nil if only the other family has it.
+    /// The attribute's value; nil if the interface's address family has no such attribute.
     private func text(of interface: HostInterface) -> String? {
         let block = interface.block
         let address = block.address

@@ -117,7 +117,7 @@ enum InterfaceFunction: String, CaseIterable {
         InterfaceOrder(ascending: [.type, .size]).sorted(list)
     }
 
-    /// Of a list that of the first interface; empty if there is none.
+    /// The named attribute of an interface, or of the first one in a list; "" for an empty list.
     private static func attribute(
         _ name: TemplateValue,
         of value: TemplateValue

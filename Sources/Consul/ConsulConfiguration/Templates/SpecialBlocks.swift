@@ -3,8 +3,8 @@ import IPAddresses
 
 /// Networks that are set aside for a purpose, as Consul knows them.
 enum SpecialBlocks {
-    /// By the RFC that names them. IPv4 addresses mapped to IPv6 are left out, since no interface
-    /// has one; RFC 2765 and 4038 name nothing else.
+    /// The special-purpose networks, by the RFC that names them. IPv4 addresses mapped to IPv6 are
+    /// left out, since no interface has one; RFC 2765 and 4038 name nothing else.
     static let byRFC: [Int: [IPNetwork]] = [
         919: blocks("255.255.255.255/32"),
         1112: blocks("224.0.0.0/4"),

@@ -14,7 +14,7 @@ struct TemplateEvaluator {
 
     private let definitions: [String: [TemplateNode]]
     private let interfaces: [HostInterface]
-    /// The innermost last.
+    /// The variables in scope, innermost last.
     private var variables: [(name: String, value: TemplateValue)] = []
     private let budget = StepBudget(steps: SourceLimits.templateStepsMax)
     private var depth = 0
@@ -99,7 +99,7 @@ struct TemplateEvaluator {
         return try run(control.body, dot: setsDot ? value : dot)
     }
 
-    /// Over the interfaces of a list, or the integers from 0 up to a count.
+    /// Runs a `range` over the interfaces of a list, or the integers from 0 up to a count.
     private mutating func loop(
         _ control: TemplateNode.Control,
         dot: TemplateValue
@@ -216,7 +216,7 @@ struct TemplateEvaluator {
         }
     }
 
-    /// Only the method `Attr` takes an argument.
+    /// Evaluates a chain of fields. Only the method `Attr` takes an argument.
     private mutating func read(
         _ fields: [String],
         of base: TemplateValue,

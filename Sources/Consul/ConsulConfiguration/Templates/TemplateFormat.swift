@@ -45,7 +45,7 @@ struct TemplateFormat {
         return result
     }
 
-    /// Reads from behind the percent sign.
+    /// Parses what follows a percent sign.
     private init(reading reader: inout TextReader) throws(EvaluationError) {
         flags = reader.read { "+-# 0".unicodeScalars.contains($0) }
         width = Self.number(&reader)
@@ -115,7 +115,7 @@ struct TemplateFormat {
 }
 
 extension String {
-    /// With zeros in front.
+    /// The text padded with leading zeros.
     func padded(toDigits digitCount: Int) -> String {
         String(repeating: "0", count: Swift.max(0, digitCount - count)) + self
     }

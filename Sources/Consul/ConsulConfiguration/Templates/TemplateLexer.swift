@@ -9,9 +9,9 @@ struct TemplateToken {
         case symbol(String)
         /// A keyword or the name of a function.
         case word(String)
-        /// With its `$`.
+        /// A variable's name, including the `$`.
         case variable(String)
-        /// Without its dot.
+        /// A field's name, without the dot.
         case field(String)
         case literal(TemplateValue)
         case endOfText

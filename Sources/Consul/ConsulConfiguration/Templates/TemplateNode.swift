@@ -3,7 +3,7 @@ import HCL
 /// A parsed template.
 struct Template {
     var body: [TemplateNode]
-    /// From `define` and `block`, by name.
+    /// The templates that `define` and `block` declare, by name.
     var definitions: [String: [TemplateNode]]
 }
 

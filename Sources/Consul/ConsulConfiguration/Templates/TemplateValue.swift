@@ -11,7 +11,7 @@ enum TemplateValue: Equatable {
     case interface(HostInterface)
     case interfaces([HostInterface])
 
-    /// For `if`, `with`, `and`, `or` and `not`.
+    /// The value's truth for `if`, `with`, `and`, `or` and `not`.
     var isTrue: Bool {
         switch self {
         case .nothing: false
@@ -23,7 +23,7 @@ enum TemplateValue: Equatable {
         }
     }
 
-    /// For error messages.
+    /// The type's name in error messages.
     var typeName: String {
         switch self {
         case .nothing: "nil"

@@ -3,9 +3,9 @@ package struct AuditRule: Sendable {
     /// Which requests are reads: those are recorded only if they are denied, or on demand.
     package enum Reads: Sendable {
         case byMethod
-        /// Also renewals, since they change nothing.
+        /// Every request counts as a read. That suits renewals too, since they change nothing.
         case all
-        /// It hands out secrets, or everything of a kind.
+        /// No request counts as a mere read: the route returns secrets, or everything of a kind.
         case none
         case byOperations
     }
@@ -13,7 +13,7 @@ package struct AuditRule: Sendable {
     /// What the rest of the path is.
     package enum Suffix: Sendable {
         case name
-        /// Possibly a secret.
+        /// The suffix may be a secret.
         case hidden
         /// A token's accessor, or by mistake its secret.
         case accessor

@@ -14,13 +14,13 @@ package struct BodyRule: Sendable {
 
     /// A body is accepted and dropped.
     static let unused = BodyRule(kind: .unused)
-    /// Needs no right.
+    /// A short body, which a client may send without any right.
     static let short = BodyRule(kind: .short)
     static let session = BodyRule(kind: .short, resources: [.session])
     static let keyValue = BodyRule(kind: .keyValue)
     static let transaction = BodyRule(kind: .transaction, resources: [.key, .service, .node])
     static let znode = BodyRule(kind: .znode, resources: [.operator])
-    /// Of any length: the request is authorized before it, and it goes to a file.
+    /// A body of any length. It is written to a file, after the request has been authorized.
     static let snapshot = BodyRule(kind: .snapshot)
     static let excerpt = BodyRule(kind: .excerpt, resources: [.key, .operator])
 
@@ -59,7 +59,7 @@ package struct BodyLimit {
         case .keyValue: bytesMax = limits.valueBytesMax
         // As in Consul, a higher limit for values raises that for transactions.
         case .transaction: bytesMax = max(limits.transactionBytesMax, limits.valueBytesMax)
-        // Its data is in base64.
+        // A znode's data is sent in base64, which makes it longer.
         case .znode: bytesMax = max(limits.bodyBytesMax, 2 * limits.znodeRequestBytesMax)
         case .excerpt: bytesMax = limits.excerptBytesMax
         case .unused, .snapshot, .definition: bytesMax = limits.bodyBytesMax
@@ -78,7 +78,8 @@ package struct BodyLimit {
 }
 
 extension ConsulLimits {
-    /// Of sessions, which an agent reads for any client, and of the bodies that need no right.
+    /// The size limit for session bodies, which an agent parses for any client, and for the bodies
+    /// of requests that need no right.
     package static let shortBodyBytesMax = 256 << 10
     /// A longer body is decoded after its client's rights are checked, and on another thread.
     package static let bodyOnLoopBytesMax = 32 << 10

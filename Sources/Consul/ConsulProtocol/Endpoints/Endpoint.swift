@@ -10,7 +10,7 @@ package struct Endpoint: Equatable, Sendable {
     package let agents: EndpointRow.AgentUse
 
     package static let all = EndpointRow.all.indices.map(Endpoint.init(index:))
-    /// Also every path that is not served.
+    /// The endpoint for "/" and for every unknown path.
     package static let root = all[0]
 
     private static let byPath = Dictionary(

@@ -9,7 +9,7 @@ package final class EndpointRow: Sendable {
 
     /// A path that ends in a slash also matches all below it.
     package let paths: [String]
-    /// Nil: any.
+    /// The methods that the endpoint accepts; nil if it accepts any.
     package let methods: Methods?
     package let subject: Subject
     package let rate: Rate
@@ -61,8 +61,8 @@ package final class EndpointRow: Sendable {
 
     /// How requests count against the rate limits, by the names of the RPCs that Consul makes.
     package enum Rate: Sendable {
-        /// As in Consul: status, operators, snapshots and /v1/agent/. Also probes, and what keeps
-        /// an agent working.
+        /// No rate limit applies. As in Consul, this covers status, operators, snapshots and
+        /// /v1/agent/. Roost adds probes and the requests that keep an agent working.
         case exempt
         case read(String)
         case write(String)
@@ -71,24 +71,25 @@ package final class EndpointRow: Sendable {
 
     /// What an agent does with a client's request, and so what the peer port serves.
     package enum AgentUse: Sendable {
-        /// It responds by itself; the peer port refuses.
+        /// The agent responds by itself, and a server's peer port refuses the request.
         case own
         case passed
         /// Passed on. Where only a node's certificate guards the members and all data, the peer
         /// port refuses.
         case passedIfGuarded
-        /// It asks for itself, and for none of its clients.
+        /// The agent sends such requests for itself, but does not forward those of its clients.
         case forItself
-        /// Only a server's HTTP ports serve it, which the operator may have closed to others.
+        /// Only a server's HTTP ports serve the endpoint, since the operator may restrict who
+        /// reaches them.
         case refused
     }
 
     /// Which of an agent's clients can use one response to a GET.
     package enum Caching: Equatable, Sendable {
         case never
-        /// Those with equal blocking queries.
+        /// Clients with equal blocking queries share one response.
         case shared
-        /// The same, but the response may depend on the client's address.
+        /// Like `shared`, but the response may depend on the client's address.
         case byClient
         /// As `shared`; for `?cached`, a blocking query keeps the result up to date.
         case refreshed
@@ -96,7 +97,8 @@ package final class EndpointRow: Sendable {
         case timed
         /// As `shared`, and `timed` for the execution of a prepared query.
         case executions
-        /// None: the agent continues each client's changes at another server.
+        /// Nothing is shared. The agent relays each client's changes, and can resume at another
+        /// server.
         case relayed(isStream: Bool)
     }
 
@@ -138,7 +140,7 @@ package final class EndpointRow: Sendable {
 
         package static let stateRead: Flags = [.readOptions, .indexOnError]
         package static let catalogRead: Flags = [.stateRead, .refusesPeers]
-        /// About this server or its catalog node, whatever the parameters name.
+        /// The endpoint is about this server or its catalog node, whatever the parameters name.
         package static let local: Flags = [.ignoresNamespace, .ignoresDatacenter]
         /// An admin request that Consul lacks.
         package static let admin: Flags = [.stateless, .ignoresDefaultPolicy]

@@ -6,7 +6,7 @@ public import LogCommands
 
 /// The body of a PUT below /v1/acl/policy.
 public struct PolicyBody: Equatable, Sendable {
-    /// Without `rules`, which are parsed from `text` later.
+    /// The policy without `rules`, which are parsed from `text` later.
     public var policy = PolicyDefinition(id: "", name: "")
 
     public init(json: JSONValue) throws(DecodeError) {

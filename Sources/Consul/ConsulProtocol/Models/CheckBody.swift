@@ -12,9 +12,9 @@ public struct CheckBody: Equatable, Sendable {
     public var notes: ByteString = ""
     public var output: ByteString = ""
     public var serviceID: ByteString = ""
-    /// As given; the catalog takes that of the service with `serviceID`.
+    /// The service name in the request. The catalog uses that of the service `serviceID` instead.
     public var serviceName: ByteString = ""
-    /// As given to /v1/catalog/register; empty if it follows from the probe.
+    /// The check's type as given to /v1/catalog/register; empty if it follows from the probe.
     public var type: ByteString = ""
     public var probe = CheckProbe()
     public var modifyIndex: UInt64 = 0
@@ -127,7 +127,7 @@ public struct CheckProbe: Equatable, Sendable {
     public var grpc: ByteString = ""
     public var grpcUsesTLS = false
     public var h2ping: ByteString = ""
-    /// nil: not given; Consul's default is true.
+    /// `H2PingUseTLS`, or nil if it is not given. Consul's default is true.
     public var h2pingUsesTLS: Bool?
     public var arguments: [ByteString] = []
     public var containerID: ByteString = ""

@@ -47,7 +47,7 @@ extension GoDecode {
 }
 
 extension JSONValue {
-    /// Itself, and all within it.
+    /// The number of JSON values, counting this one and all nested ones.
     fileprivate var valueCount: Int {
         switch self {
         case .array(let elements): elements.reduce(1) { $0 + $1.valueCount }

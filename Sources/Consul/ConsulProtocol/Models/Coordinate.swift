@@ -34,7 +34,7 @@ package struct Coordinate: Equatable, Sendable {
         return sum.squareRoot()
     }
 
-    /// It may not be valid.
+    /// Decodes a coordinate without checking `isValid`.
     package init(json: JSONValue) throws(DecodeError) {
         (vector, error, height) = ([], 0, 0)
         let path = "CoordinateUpdateRequest.Coord"
@@ -62,7 +62,7 @@ package struct Coordinate: Equatable, Sendable {
         return number
     }
 
-    /// It must be valid.
+    /// Writes the coordinate, which must be valid.
     package func write(to json: inout JSONWriter) {
         json.beginObject()
         json.name("Vec")

@@ -29,7 +29,7 @@ public enum ErrorTexts {
         }
     }
 
-    /// Of a request that no right is named for.
+    /// The denial of a request, where no particular right can be named.
     public static let permissionDenied = "Permission denied"
 
     /// - Parameter bytes: of a response, or of as much as was made of it.
@@ -38,7 +38,7 @@ public enum ErrorTexts {
     }
     public static let unknownToken = "ACL not found"
 
-    /// Of `allow_write_http_from`.
+    /// The refusal of a write from outside `allow_write_http_from`.
     public static let restricted = "Access is restricted"
 
     /// The body of a 404 for a path that is not served.
@@ -71,7 +71,7 @@ public enum ErrorTexts {
         return "\(permissionDenied): token with AccessorID '\(accessor)' \(lacks)"
     }
 
-    /// Of a token, policy or role that a client asks for.
+    /// The errors for a requested token, policy or role that does not exist.
     public static let missingToken = "token does not exist: \(unknownToken)"
     public static let missingPolicy = "Requested policy does not exist: \(unknownToken)"
     public static let missingRole = "Requested role does not exist: \(unknownToken)"

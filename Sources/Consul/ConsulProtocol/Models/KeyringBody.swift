@@ -9,7 +9,7 @@ public struct KeyringBody: Sendable {
         "keyring operations must run against a server node, or an agent whose connection to the "
         + "servers is protected by the key or by TLS"
 
-    /// In base64, and not checked.
+    /// The key in base64, not yet validated.
     public private(set) var key: ByteString = ""
 
     public init(json: JSONValue) throws(DecodeError) {

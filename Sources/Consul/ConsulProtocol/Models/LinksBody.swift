@@ -11,7 +11,7 @@ public struct LinksBody: Equatable, Sendable {
     private var nodes: [Identity] = []
     private var templated: [Identity] = []
 
-    /// As sent.
+    /// An identity as the client sent it, before validation.
     private struct Identity: Equatable {
         var template: ByteString = ""
         var name: ByteString = ""

@@ -6,7 +6,7 @@ public import LogCommands
 
 /// The body of a PUT below /v1/acl/auth-method.
 public struct AuthMethodBody: Equatable, Sendable {
-    /// Its `config` is JSON, as responses show it.
+    /// The decoded method. Its `config` is JSON, as responses show it.
     public var method = AuthMethodDefinition(name: "", type: "")
 
     public init(json: JSONValue) throws(DecodeError) {
@@ -54,7 +54,7 @@ public struct AuthMethodBody: Equatable, Sendable {
         return "Invalid Auth Method: TokenLocality should be one of 'local' or 'global'"
     }
 
-    /// As Go writes maps: sorted by key, and of a repeated key the last value.
+    /// Writes a value as Go writes maps: keys are sorted, and a repeated key keeps its last value.
     private static func write(_ value: JSONValue, to json: inout JSONWriter) {
         switch value {
         case .null: json.null()
@@ -80,7 +80,7 @@ public struct AuthMethodBody: Equatable, Sendable {
 
 /// The body of a PUT below /v1/acl/binding-rule.
 public struct BindingRuleBody: Equatable, Sendable {
-    /// Its `bindVars` is the one variable that templates have, `name`.
+    /// The decoded rule. `bindVars` holds the value of `name`, the only variable of templates.
     public var rule = BindingRuleDefinition(id: "", authMethod: "")
 
     public init(json: JSONValue) throws(DecodeError) {
@@ -129,7 +129,7 @@ public enum BindType: String, Sendable {
 public struct LoginBody: Equatable, Sendable {
     public private(set) var authMethod: ByteString = ""
     public private(set) var bearerToken: ByteString = ""
-    /// The new token's, with the body's `Meta`.
+    /// The new token's description, which includes the body's `Meta`.
     public private(set) var description: ByteString = "token created via login"
 
     public init(json: JSONValue) throws(DecodeError) {

@@ -12,7 +12,7 @@ package struct OutputDelay: Equatable, Sendable {
         milliseconds > 0 && status == old.status && !old.output.bytes.isEmpty
     }
 
-    /// From half the interval to one and a half, as in Consul, so that checks spread out.
+    /// A random pause of 0.5 to 1.5 intervals, as in Consul, so that the checks' writes spread out.
     package func pause(random: UInt64) -> Int64 {
         milliseconds / 2 + Int64(random % UInt64(max(1, milliseconds)))
     }

@@ -66,7 +66,8 @@ package enum Placement {
         place.vector = sum.map { $0 / total }
     }
 
-    /// Nil if a landmark was so far away that the numbers overflowed.
+    /// The coordinate with its error estimate; nil if a landmark was so far away that the numbers
+    /// overflowed.
     private static func finished(_ place: Coordinate, among landmarks: [Landmark]) -> Coordinate? {
         var place = place
         let errors = landmarks.map { abs(place.distance(to: $0.coordinate) / $0.seconds - 1) }

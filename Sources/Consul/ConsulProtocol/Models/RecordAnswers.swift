@@ -147,7 +147,7 @@ extension JSONWriter {
         raw(stored.isEmpty ? Array(fallback.utf8) : stored)
     }
 
-    /// Omitted if there is none.
+    /// Writes the locality, if there is one.
     private mutating func locality(_ locality: Locality?, named title: String) {
         guard let locality else { return }
         name(title)
@@ -157,7 +157,7 @@ extension JSONWriter {
         endObject()
     }
 
-    /// Omitted if there is only `Port`.
+    /// Writes the service's named ports, if it has any.
     private mutating func ports(_ service: ServiceDefinition, named title: String) {
         let ports = service.ports
         if ports.isEmpty { return }
@@ -185,7 +185,7 @@ extension JSONWriter {
         endObject()
     }
 
-    /// Omitted if there are none.
+    /// Writes the tagged addresses, if there are any.
     private mutating func taggedAddresses(_ addresses: [TaggedAddress]?, named title: String) {
         guard let addresses, !addresses.isEmpty else { return }
         name(title)

@@ -6,7 +6,7 @@ public import LogCommands
 /// What an agent demands of the definitions that it is sent, and what it adds to them. Servers and
 /// agents of machines share it.
 extension ServiceBody {
-    /// Nil: valid.
+    /// Why the service is invalid, or nil if it is valid.
     public var validationError: String? {
         if name.bytes.isEmpty { return "Missing service name" }
         if address == "0.0.0.0" || address == "::" || address == "[::]" {
@@ -62,7 +62,7 @@ extension ServiceBody {
 }
 
 extension CheckBody {
-    /// Nil: valid.
+    /// Why the check is invalid, or nil if it is valid.
     public var validationError: String? {
         if name.bytes.isEmpty { return "Missing check name" }
         if let status, !status.bytes.isEmpty, !CheckStatus.isName(status) {
@@ -106,7 +106,7 @@ extension CheckStatus {
 
 /// Limits of metadata (structs.ValidateServiceMetadata).
 public enum MetadataRules {
-    /// Nil: valid.
+    /// Why the metadata is invalid, or nil if it is valid.
     public static func validationError(of metadata: [Metadatum]) -> String? {
         if metadata.count > 64 {
             return "Node metadata cannot contain more than 64 key/value pairs"

@@ -4,7 +4,7 @@ import JSON
 /// The event that ends a stream of /v1/roost/changes, as servers and agents write it.
 public enum ServerEvent {
     public enum Reason: String, Sendable {
-        /// The only one after which a client should connect again.
+        /// The only reason after which a client should connect again.
         case unavailable
         case tooOld = "too-old"
         case denied

@@ -21,7 +21,7 @@ public struct ServiceBody: Equatable, Sendable {
     public var tags: [ByteString]?
     public var address: ByteString = ""
     public var taggedAddresses: [TaggedAddress]?
-    /// With several `ports` the default one.
+    /// The service's port, or the default one if it has several `ports`.
     public var port = 0
     public var ports: [ServicePort] = []
     public var socketPath: ByteString = ""

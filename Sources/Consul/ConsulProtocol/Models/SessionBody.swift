@@ -7,7 +7,7 @@ public import LogCommands
 /// The body of /v1/session/create. Unknown fields are ignored.
 public struct SessionBody: Equatable, Sendable {
     public var name: ByteString = ""
-    /// nil: this node.
+    /// The session's node; nil means the node that received the request.
     public var node: ByteString?
     public var lockDelay: GoDuration?
     public var behavior: ByteString = ""

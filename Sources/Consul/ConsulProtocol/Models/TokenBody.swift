@@ -11,7 +11,7 @@ public struct TokenBody: Equatable, Sendable {
     public var isLocal = false
     private var links = LinksBody()
     private var roles: [ACLReference] = []
-    /// Of a token as before Consul 1.4.
+    /// The inline rules that tokens had before Consul 1.4.
     private var rules: ByteString = ""
     private var authMethod: ByteString = ""
     private var ttl = GoDuration(nanoseconds: 0)
@@ -107,7 +107,7 @@ public struct TokenBody: Equatable, Sendable {
 
 /// The body of /v1/acl/bootstrap, which newer versions of Consul accept.
 public struct BootstrapBody: Equatable, Sendable {
-    /// nil: the server generates one.
+    /// The secret that the client has chosen. If it is nil, the server generates one.
     public private(set) var secret: ByteString?
 
     public init(json: JSONValue) throws(DecodeError) {

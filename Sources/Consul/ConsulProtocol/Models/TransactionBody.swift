@@ -45,7 +45,8 @@ public struct TransactionBody: Equatable, Sendable {
 
     private static let families = ["kv", "node", "service", "check"]
 
-    /// Of several families in one operation the first counts, as in Consul.
+    /// Decodes one operation. If it names several families, the first in `families` counts, as in
+    /// Consul.
     private mutating func read(_ members: [JSONMember], at place: Int) throws(DecodeError) {
         for member in members where !Self.families.contains(GoDecode.folded(member.name)) {
             throw GoDecode.unknown(member.name)

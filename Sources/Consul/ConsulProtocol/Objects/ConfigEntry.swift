@@ -52,7 +52,7 @@ package struct ConfigEntry: Equatable, Sendable {
 
     package let kind: Kind
     package let name: ByteString
-    /// The others, in the order of responses.
+    /// The fields other than kind and name, in the order of responses.
     private let fields: [JSONMember]
 
     private static let format: UInt8 = 1
@@ -154,7 +154,7 @@ package struct ConfigEntry: Equatable, Sendable {
         return StoredObject(.configEntry, name: kind.objectName(name), value: value)
     }
 
-    /// Of a stored entry; nil: this version does not know its kind.
+    /// The kind and name of a stored entry; nil if this version does not know its kind or format.
     package static func identity(of object: StoredObject) -> (kind: Kind, name: ByteString)? {
         let bytes = object.name.bytes
         guard let slash = bytes.firstIndex(of: UInt8(ascii: "/")),

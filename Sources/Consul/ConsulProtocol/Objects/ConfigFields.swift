@@ -8,7 +8,7 @@ import JSON
 /// way round, and texts for numbers. A field is known by its name, wherever it stands. Unknown
 /// fields are refused at the top level, and kept below it.
 struct ConfigFields {
-    /// False: nothing is refused, since Consul has stored it.
+    /// Whether invalid fields are refused. They are accepted in entries that Consul has stored.
     let isStrict: Bool
 
     enum Shape {
@@ -16,7 +16,7 @@ struct ConfigFields {
         case texts, numbers, objects
         /// A map, whose keys are the user's.
         case textsByKey, objectsByKey, opaque
-        /// Its type depends on where it stands.
+        /// The field's type depends on where it occurs.
         case mixed
     }
 
@@ -183,7 +183,7 @@ struct ConfigFields {
         }
     }
 
-    /// As Go's reflection names it.
+    /// The value's kind, as Go's reflection names it.
     static func kindName(of value: JSONValue) -> String {
         switch value {
         case .array: "slice"

@@ -5,7 +5,7 @@ import JSON
 
 /// The fields of config entries up to Consul 1.22.
 enum ConfigSchema {
-    /// Those at the top level, beside Kind, Name and Meta.
+    /// A kind's top-level fields, other than Kind, Name and Meta.
     static func fields(of kind: ConfigEntry.Kind) -> [String] { words(names(of: kind)) }
 
     private static func names(of kind: ConfigEntry.Kind) -> String {
@@ -51,7 +51,7 @@ enum ConfigSchema {
         }
     }
 
-    /// Of a field at the top level.
+    /// The shape of a top-level field.
     static func shape(of name: String, in kind: ConfigEntry.Kind) -> ConfigFields.Shape {
         if kind == .boundAPIGateway, name == "Services" { return .opaque }
         return field(folded(name), below: "")?.shape ?? .mixed

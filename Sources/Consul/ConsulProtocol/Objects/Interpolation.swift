@@ -38,7 +38,8 @@ struct Interpolation {
         case evaluation(String)
     }
 
-    /// By precedence; of two with one beginning the longer comes first.
+    /// The binary operators, from lowest to highest precedence. "<=" precedes "<" so that the
+    /// longer one matches first.
     private static let operators = [
         ["||"], ["&&"], ["==", "!="], ["<=", ">=", "<", ">"], ["+", "-"], ["*", "/", "%"],
     ]
@@ -237,7 +238,7 @@ struct Interpolation {
         return true
     }
 
-    /// Also passes the white space before it.
+    /// Skips white space, then consumes `word` if it comes next.
     private mutating func takeToken(_ word: String) -> Bool {
         skip { $0 == 32 || (9...13).contains($0) }
         return take(word)

@@ -10,12 +10,12 @@ package struct PreparedQuery: Equatable, Sendable {
     package var session: ByteString = ""
     /// The secret whose rights an execution has; "": the client's.
     package var token: ByteString = ""
-    /// "": it is no template.
+    /// The type of template; empty if the query is not a template.
     var templateType: ByteString = ""
     var regexp: ByteString = ""
     var removesEmptyTags = false
     package var service = ServiceQuery()
-    /// Of its DNS records, as a duration; "": that of the service.
+    /// The TTL of the query's DNS records, as a duration. If it is empty, the service's applies.
     package var timeToLive: ByteString = ""
 
     package static let hiddenToken: ByteString = "<hidden>"
@@ -105,7 +105,7 @@ package struct ServiceQuery: Equatable, Sendable {
 
 // MARK: - Stored form
 
-/// Its value is `| format UInt8 = 1 | JSON as in responses |`.
+/// A prepared query is stored as `| format UInt8 = 1 | JSON as in responses |`.
 extension PreparedQuery {
     private static let format: UInt8 = 1
 

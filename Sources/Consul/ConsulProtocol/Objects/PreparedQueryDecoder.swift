@@ -5,7 +5,8 @@ import LogCommands
 
 /// Decodes prepared queries, with the errors of Go's decoder.
 struct PreparedQueryDecoder {
-    /// False: unknown fields are ignored, as a later version may have stored some.
+    /// Whether unknown fields are checked. In stored queries they are ignored, since a later
+    /// version may have added some.
     let isStrict: Bool
 
     func query(_ json: JSONValue) throws(DecodeError) -> PreparedQuery {

@@ -4,7 +4,7 @@ package import Settings
 
 /// What the catalog says of this node beside its name and address.
 package struct NodeDescription: Sendable {
-    /// Nil: that of the data directory.
+    /// The configured node ID. If it is nil, the data directory's ID is used.
     package var id: UUIDValue?
     package var metadata: [Metadatum]
     package var taggedAddresses: [Metadatum]

@@ -78,7 +78,7 @@ enum AgentPlacement {
         let machine: ByteString
         /// The node that has had the service and its checks, if any has.
         let oldNode: ByteString
-        /// Brings them to `server`.
+        /// The operations that move the service and its checks to `server`.
         var moves: [TransactionOperation] = []
 
         /// The machine, as the service stores it.
@@ -209,9 +209,9 @@ enum AgentPlacement {
 
 /// A server, as a place for services.
 package struct ServerPlace: Equatable, Sendable {
-    /// Its catalog node.
+    /// The name of the server's catalog node.
     package let node: ByteString
-    /// Its machine: an address as in `ClientAddress.machine`, or a host name.
+    /// The server's machine: an address as in `ClientAddress.machine`, or a host name.
     let machine: ByteString
 
     package init(_ server: ReplicaStatus.Server) {
@@ -256,7 +256,7 @@ extension ClientAddress {
 
 /// What a machine registered under an ID.
 private protocol HasMachine {
-    /// As `ServerPlace.storedMachine` returns it.
+    /// The machine that registered it, in the form of `ServerPlace.storedMachine`.
     var machine: ByteString? { get }
 }
 
@@ -282,7 +282,7 @@ extension ServiceDefinition {
 }
 
 extension CheckDefinition {
-    /// Field 20: as that of a service.
+    /// Field 20: the machine that registered the check; see `ServerPlace.storedMachine`.
     var machine: ByteString? {
         get { optional[20] }
         set { optional[20] = newValue }

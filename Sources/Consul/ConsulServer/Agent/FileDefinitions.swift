@@ -24,7 +24,7 @@ package struct FileDefinitions: Sendable {
         services.map { $0.definition().withTaggedAddresses }
     }
 
-    /// With those of the services.
+    /// All checks in the files, including those nested in services.
     var definedChecks: [CheckBody] {
         services.flatMap { $0.namedChecks(of: $0.definition().id) } + checks
     }
@@ -114,7 +114,7 @@ package struct FileDefinitions: Sendable {
 /// The catalog's mark alone does not show that a command is this server's: it moves with its
 /// service to another server, and outlives the file. So a local command is taken from here.
 package struct FileCommands: Sendable {
-    /// By the checks' IDs, as `CheckDefinition.probe`.
+    /// The probes that run commands, by check ID, encoded like `CheckDefinition.probe`.
     fileprivate let probes: [ByteString: ByteString]
 
     /// What the files say of a check of this server's node; nil: it is not one of their commands.
@@ -132,7 +132,7 @@ extension ServiceDefinition {
 }
 
 extension CheckDefinition {
-    /// Field 22: as that of a service.
+    /// Field 22: present if a configuration file of the node's server defines the check.
     fileprivate var isFromFile: Bool {
         get { optional[22] != nil }
         set { optional[22] = newValue ? "1" : nil }

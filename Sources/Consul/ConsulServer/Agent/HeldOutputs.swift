@@ -16,7 +16,7 @@ final class HeldOutputs: Sendable {
     private struct Held {
         let status: CheckStatus
         let createIndex: UInt64
-        /// Of the check when it had `stored`.
+        /// The check's ModifyIndex when its output in the catalog was `stored`.
         var modifyIndex: UInt64
         /// The catalog's output when this one came.
         var stored: ByteString

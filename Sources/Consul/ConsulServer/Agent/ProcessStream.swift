@@ -7,7 +7,7 @@ import Replica
 /// The log or the metrics of this server, on their way to one client.
 final class ProcessStream: StreamSource {
     private let kind: AgentStream
-    /// Nil if ACLs are disabled.
+    /// The client whose token is checked while the stream lasts; nil if ACLs are disabled.
     private let client: QueryClient?
     private let isKeptFromZnodes: (() -> Bool)?
     private var pump: StreamPump?
@@ -26,7 +26,8 @@ final class ProcessStream: StreamSource {
         self.kind = .log(level, asJSON: asJSON, hiding: hidden)
     }
 
-    /// Only a management token passes the access lists of all znodes.
+    /// The kinds of names that this client must not see in log lines. Only a management token
+    /// passes the access lists of all znodes.
     private static func names(hiddenFrom authorizer: Authorizer) -> Set<LoggedName> {
         if authorizer.isManagement { return [] }
         return authorizer.allows(AccessRight(.key, .read)) ? [.znode] : [.key, .znode]

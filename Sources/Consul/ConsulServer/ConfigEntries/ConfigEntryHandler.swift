@@ -139,9 +139,9 @@ enum ConfigEntryHandler {
     }
 }
 
-/// As each kind's `CanRead` and `CanWrite` in Consul.
+/// The rights to config entries, matching each kind's `CanRead` and `CanWrite` in Consul.
 extension ConfigEntry.Kind {
-    /// nil: everybody may.
+    /// The right needed to read the entry; nil if everybody may read it.
     func readRight(_ name: ByteString) -> AccessRight? {
         switch self {
         case .proxyDefaults, .mesh: nil

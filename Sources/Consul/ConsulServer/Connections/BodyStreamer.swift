@@ -26,7 +26,7 @@ final class BodyStreamer {
         owner = connection
     }
 
-    /// Nil once the client has gone.
+    /// The connection that receives the body; nil once the client has gone.
     private var connection: ConsulConnection? { owner?.phase.isExporting == true ? owner : nil }
 
     func start(_ head: Response, from file: BodyFile) {

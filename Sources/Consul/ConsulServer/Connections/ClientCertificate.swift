@@ -4,7 +4,7 @@ package import NIOCore
 package final class ClientCertificate: ChannelInboundHandler, Sendable {
     package typealias InboundIn = NIOAny
 
-    /// As access lists name it.
+    /// The certificate's subject, in the form that access lists use.
     package let subject: String
 
     package init(subject: String) { self.subject = subject }

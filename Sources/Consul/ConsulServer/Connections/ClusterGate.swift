@@ -39,7 +39,8 @@ package final class ClusterGate: Sendable {
         return tagWithID.storeIfNil(Tag(ClusterTag(foundingID: foundingID, clusterID: id)))
     }
 
-    /// Nil if the request names this cluster, or comes from no agent.
+    /// The refusal for an agent's request that does not name this cluster; nil for any other
+    /// request.
     func refusal(of head: RequestHead) -> Response? {
         guard let named = head.clusterTag else { return nil }
         let own = tag
@@ -47,7 +48,7 @@ package final class ClusterGate: Sendable {
         return Self.refusal(of: head, ownTag: own.text, datacenter: datacenter)
     }
 
-    /// For a node that is in no cluster yet. An agent that knows none either is served.
+    /// The refusal from a node that is in no cluster yet. It serves agents that know none either.
     static func refusalWithoutCluster(of head: RequestHead, datacenter: String) -> Response? {
         guard let named = head.clusterTag, !named.elementsEqual(ClusterTag.absent.utf8) else {
             return nil

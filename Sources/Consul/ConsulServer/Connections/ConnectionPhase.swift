@@ -134,7 +134,7 @@ struct ConnectionPhase {
     // MARK: Results
 
     enum CompletionAction {
-        /// It belongs to an earlier request.
+        /// The completion belongs to an earlier request.
         case ignore
         /// More outcomes are to come.
         case wait

@@ -18,18 +18,19 @@ import Watches
 /// come by `completed` and are handled in `flush`. A read is a `PendingQuery`; other requests that
 /// take time have a type each: see `RequestInWork`.
 final class ConsulConnection: LoopClient, RequestReceiver {
-    /// Strong: at shutdown the server releases the loop before its connections are closed.
+    /// The reference is strong because, at shutdown, the server releases the loop before its
+    /// connections are closed.
     let loop: ConsulLoop
-    /// In the loop's `ConnectionTable`.
+    /// The connection's position in the loop's `ConnectionTable`.
     var position = 0
-    /// Of its last wait in the loop's `BlockingQueries`.
+    /// The ticket of the connection's last wait in the loop's `BlockingQueries`.
     var queryTicket: BlockingQueries.Ticket?
     var client = HTTPClientOrigin()
     var phase = ConnectionPhase()
     private(set) var slot: ClientSlot?
     private(set) var transport = Transport.closed
     private let policy: HTTPPortPolicy
-    /// Of the request in work.
+    /// The response options of the current request.
     var options = ResponseOptions()
     var record = RequestRecord()
     var work = RequestInWork.none
@@ -93,7 +94,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
 
     // MARK: Turns
 
-    /// Whose turns the request in work takes.
+    /// The fair share that the current request is charged to.
     var share: ShareID { record.load.share(or: client) }
 
     var holding: LoadHolding? {
@@ -356,7 +357,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         BodyStreamer(for: self).start(head, from: file)
     }
 
-    /// Nil: a worker does it, and ends the request.
+    /// Formats the response. Returns nil if a worker formats it; the request then ends later.
     private func format(_ response: Response) -> Response? {
         loop.connections.serving.formatter.format(
             response,

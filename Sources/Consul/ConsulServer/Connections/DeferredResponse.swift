@@ -16,10 +16,10 @@ package struct DeferredResponse {
         connection.phase.deferResponse()
     }
 
-    /// False once the client has gone.
+    /// Whether the client is still connected.
     package var isWanted: Bool { !connection.phase.isClosing }
 
-    /// Whose turns the work for this response takes.
+    /// The fair share that the work for this response is charged to.
     package var share: ShareID { connection.share }
 
     package func charge(steps: Int) { connection.charge(steps: steps) }
@@ -27,14 +27,15 @@ package struct DeferredResponse {
     /// Call it once, while `isWanted`.
     package func send(_ response: Response) { connection.end(with: response) }
 
-    /// In place of `send`: goes on with what `next` decides, in an open snapshot.
+    /// Continues with the action that `next` returns in an open snapshot. Call it instead of
+    /// `send`.
     package func resume(_ next: @escaping (ConsulLoop) -> HandlerAction) {
         connection.phase.postpone(.continued(next))
         connection.flush()
     }
 
-    /// In place of `send`: reads the newest snapshot on a worker, then goes on with what `next`
-    /// decides, in an open snapshot. The read stops if the client leaves.
+    /// Reads the newest snapshot on a worker, then continues as `resume` does. Call it instead of
+    /// `send`. The read stops if the client leaves.
     package func read<Value: Sendable>(
         _ body: @escaping @Sendable (borrowing StateView) throws(StateError) -> Value,
         then next: @escaping (Value, ConsulLoop) -> HandlerAction

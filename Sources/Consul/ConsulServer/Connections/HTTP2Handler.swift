@@ -112,7 +112,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         let frame = unwrapInboundIn(data)
         switch frame.payload {
         case .headers(let head):
-            // Otherwise they are trailers.
+            // Headers on an existing stream are trailers.
             if frame.streamID > lastStream { open(frame.streamID, head) }
             if head.endStream { streams[frame.streamID]?.endRequest() }
         case .data(let data):
@@ -170,7 +170,8 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         }
     }
 
-    /// Only reads wait for long, so that they must leave streams to the others.
+    /// Whether another stream may open. Reads can block for long, so they get a lower limit, which
+    /// leaves streams for other requests.
     private func hasStream(isRead: Bool) -> Bool {
         loop.connections.streamCount < loop.limits.streamsMax * (isRead ? 1 : 2)
     }
@@ -242,7 +243,8 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         if state == .draining, streams.isEmpty { closeAfterWriting() }
     }
 
-    /// Not if its stream has closed meanwhile, or needs no more window.
+    /// Whether a queued frame should still be sent. Its stream may have closed meanwhile, or need
+    /// no more window.
     private func isDue(_ frame: HTTP2Frame) -> Bool {
         guard let stream = streams[frame.streamID] else { return frame.streamID == .rootStream }
         if case .windowUpdate = frame.payload { return !stream.isRequestComplete }
@@ -274,7 +276,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         // Length and type, flags, stream; then the last stream and NO_ERROR.
         var frame = ByteBuffer(bytes: [0, 0, 8, 7, 0, 0, 0, 0, 0])
         frame.writeMultipleIntegers(Int32(last), UInt32(0))
-        // It is missing only if the channel is closed.
+        // NIO's handler is missing only if the channel is closed.
         let library = try? context.pipeline.syncOperations.context(
             handlerType: NIOHTTP2Handler.self
         )

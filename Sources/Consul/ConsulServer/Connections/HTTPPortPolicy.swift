@@ -15,7 +15,7 @@ package import WebConsole
 /// which agents and browsers are served, and the limits of log lines about closed connections.
 package final class HTTPPortPolicy: Sendable {
     let responseHeaders: ResponseHeaders
-    /// Nil while the node is in no cluster.
+    /// Refuses the agents of other clusters; nil while the node is in no cluster.
     let cluster: ClusterGate?
     private let writers: [IPNetwork]
     private let rules: PortRules

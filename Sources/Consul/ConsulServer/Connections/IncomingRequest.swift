@@ -15,7 +15,7 @@ final class IncomingRequest {
         case bare(RequestHeadError)
     }
 
-    /// nil: `response` is sent when the body is complete.
+    /// The request to handle. If it is nil, `response` is sent once the body has been read.
     private(set) var request: Request?
     private(set) var response = Response.empty(404)
     private(set) var body: ByteBuffer?

@@ -13,7 +13,7 @@ final class RefusedConnection: ChannelInboundHandler {
     private let response: ByteBuffer
     private var hasResponse = false
 
-    /// As in newer versions of Consul; 1.8.7 closes without a response.
+    /// The text that newer versions of Consul send; 1.8.7 closes without a response.
     private static let reason =
         "Your IP is issuing too many concurrent connections, please rate limit your calls\n"
 

@@ -8,7 +8,7 @@ import Replica
 
 /// What handlers find out about the request that they are given, for `RequestLoad`.
 struct RequestNotes {
-    /// Of the token that the client has sent.
+    /// The accessor ID of the token that the client has sent.
     var accessor: ByteString?
     /// The first key or service that its body names.
     var subject: (space: LoadOperation.Space, name: ByteString)?
@@ -17,7 +17,7 @@ struct RequestNotes {
 /// Who has made a connection's present request, and what it has cost. A request is counted when it
 /// ends or begins to block, also if its client has left.
 struct RequestLoad {
-    /// Nil before the first request.
+    /// The client of the last request, reused while it stays the same; nil before the first one.
     private var known: (client: LoadClient, accessor: ByteString?)?
     private var port: UInt16 = 0
     private var isLiveness = false
@@ -54,8 +54,9 @@ struct RequestLoad {
         }
     }
 
-    /// At the HTTP ports anybody could pose as an agent, and name a new client for each request.
-    /// So the clients that one address names there have only a few shares among them.
+    /// Decides which client the request is charged to. At the HTTP ports anybody could pose as an
+    /// agent, and name a new client for each request. So the clients that one address names there
+    /// have only a few shares among them.
     mutating func identify(_ request: Request, by notes: RequestNotes) {
         if let named = notes.subject {
             (operation.space, subject) = (named.space, named.name.bytes)

@@ -36,7 +36,7 @@ package struct ResponseStream {
     package var isOpen: Bool { connection.transport.isOpen }
     package var isVersion10: Bool { connection.options.isVersion10 }
 
-    /// Whose turns the work for this response takes.
+    /// The fair share that the work for this response is charged to.
     package var share: ShareID { connection.share }
 
     package func charge(steps: Int) { connection.charge(steps: steps) }

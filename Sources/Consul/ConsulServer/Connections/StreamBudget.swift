@@ -112,7 +112,8 @@ struct StreamBudget {
         _ = count(readBytes: -share.countedRead)
     }
 
-    /// In steps, so that few reads take the budget's lock.
+    /// Charges a read's memory, and returns whether it fits. The total is rounded down to steps, so
+    /// that few reads take the budget's lock.
     private mutating func count(readBytes bytes: Int) -> Bool {
         let (sum, address) = (total.countedRead + bytes, address)
         let step = serving.readMemory.uncountedMax + 1

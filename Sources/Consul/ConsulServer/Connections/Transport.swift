@@ -21,7 +21,7 @@ enum Transport {
     /// Whether it stays open between requests, and has no bytes of the next one.
     var isAtRest: Bool { if case .socket(let socket) = self { !socket.hasInput } else { false } }
 
-    /// Its place among the turns of the event loop.
+    /// The lane in which the transport takes its turns on the event loop.
     var lane: Lane? {
         switch self {
         case .socket(let socket): socket.lane

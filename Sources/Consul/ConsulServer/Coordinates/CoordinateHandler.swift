@@ -46,7 +46,7 @@ enum CoordinateHandler {
         if !isEmpty, name == nil { nodes = try view.nodes() }
         let rows = query.rows
         let readable = nodes.filter { rows.mayRead($0) }
-        // For printing the numbers.
+        // Formatting the floating-point numbers is charged to the budget.
         try view.spend(steps: 1_000 * readable.count)
         let found = known(readable.map { name ?? $0.definition.name }, in: table)
         if name != nil, found.isEmpty { return QueryResult(refusal: .empty(404)) }
@@ -120,7 +120,8 @@ enum CoordinateHandler {
         .right(AccessRight(.node, .write, on: update.node))
     }
 
-    /// As in Consul, that of a node which is not in the catalog is dropped without an error.
+    /// Stores a node's coordinate. As in Consul, one for a node that is not in the catalog is
+    /// dropped without an error.
     static func update(
         _ update: NodeCoordinate,
         for request: Request,

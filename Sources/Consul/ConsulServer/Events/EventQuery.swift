@@ -11,7 +11,8 @@ enum EventQuery: Hashable {
     /// This server's own list. Its index does not grow, so the query holds the one that the client
     /// knows, and its result has `unchanged` or the next number.
     case list(name: ByteString, known: UInt64)
-    /// For an agent; see `StoredEvent.read`. `isWhole`: also those that its token may not read.
+    /// The events that an agent fetches; see `StoredEvent.read`. With `isWhole` they include those
+    /// that its token may not read.
     case feed(after: UInt64, since: Int64?, isWhole: Bool)
 
     static let unchanged: UInt64 = 1

@@ -13,7 +13,7 @@ struct StoredEvent {
     private static let headBytes = 9
 
     private(set) var event: UserEvent
-    /// Milliseconds since 1970, at the server that took it.
+    /// When the event was fired, in milliseconds since 1970 by the server that took it.
     let firedAt: Int64
 
     init(_ event: UserEvent, firedAt: Int64) {
@@ -21,7 +21,7 @@ struct StoredEvent {
         self.firedAt = firedAt
     }
 
-    /// Nil for the form of a later version.
+    /// Fails if the record cannot be decoded, as when a later version wrote it.
     init?(_ record: ObjectRecord, limits: ConsulLimits) {
         let value = record.object.value
         let text = Array(value.dropFirst(Self.headBytes))

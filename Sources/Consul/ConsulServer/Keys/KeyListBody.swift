@@ -24,8 +24,8 @@ struct KeyListBody {
         json.out.count <= heldBytesMax || moveToFile(keptBytes: 1)
     }
 
-    /// Nil if no file has taken the list. Without a folder, `Evaluator` refuses a list that was cut
-    /// short for its length.
+    /// Completes the list. Returns nil if it needed a file and could not be written to one. Without
+    /// a folder, `Evaluator` refuses a list that was cut short for its length.
     mutating func finish(index: UInt64, isWhole: Bool) -> QueryResult? {
         guard isWhole || folder == nil else { return nil }
         json.endArray()

@@ -138,7 +138,7 @@ enum TransactionHandler {
         let metadata: ResponseMetadata
         var isFiltered = false
 
-        /// Nil for a transaction that writes.
+        /// Fails for a transaction that writes.
         init?(of body: TransactionBody, on loop: ConsulLoop) {
             guard body.isReadOnly else { return nil }
             metadata = loop.metadata(index: nil)
@@ -234,7 +234,8 @@ struct TransactionRead: Hashable, Sendable {
         for case .key(let operation) in body.operations { hasher.combine(operation.key) }
     }
 
-    /// For a client whose rights may have changed since it was admitted.
+    /// Evaluates the transaction. Rights are checked again, since they may have changed since the
+    /// request was admitted.
     func result(for query: StateQuery, in view: borrowing StateView) throws(StateError)
         -> QueryResult
     {

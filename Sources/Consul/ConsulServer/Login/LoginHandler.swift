@@ -64,7 +64,7 @@ enum LoginHandler {
         return .propose([removal.encode(request.commandHeader)], .handleAgain(request))
     }
 
-    /// 0: there is no such method.
+    /// The auth method's CreateIndex, or 0 if there is no such method.
     private static func createIndex(
         ofMethod name: ByteString,
         on loop: ConsulLoop

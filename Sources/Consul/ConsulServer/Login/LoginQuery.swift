@@ -10,7 +10,7 @@ import StateMachine
 enum LoginQuery: Hashable {
     case methods
     case method(ByteString)
-    /// Those of the method; empty: all.
+    /// The binding rules of one method, or of all if `method` is empty.
     case rules(method: ByteString)
     case rule(ByteString)
 

@@ -7,10 +7,10 @@ struct AgentDeparture: Equatable {
     var name: ByteString
     var address: ByteString
     var id: ByteString
-    /// Milliseconds since 1970.
+    /// When the agent left, in milliseconds since 1970.
     var time: Int64
 
-    /// As long as Consul's servers remember (reconnect_timeout).
+    /// How long a departed agent stays listed; Consul's `reconnect_timeout`.
     private static let shownMilliseconds: Int64 = 72 * 3_600_000
     private static let countMax = 256
 

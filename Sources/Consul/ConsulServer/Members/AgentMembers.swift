@@ -18,7 +18,7 @@ enum AgentMembers {
         }
     }
 
-    /// For encoding a member with its tags.
+    /// The budget steps charged for encoding a member with its tags.
     private static let stepsPerMember = 1_000
 
     /// Lists Raft's members, not the instances of the service "consul", which anybody may register.
@@ -59,7 +59,7 @@ enum AgentMembers {
         return "[\(servers.joined(separator: " "))]"
     }
 
-    /// Of servers that have no cluster yet.
+    /// The member list of servers that have no cluster yet.
     static func list(
         _ servers: [ReplicaStatus.Server],
         isWAN: Bool,

@@ -28,7 +28,7 @@ extension NodeClaim {
             let takeover = Transaction(removal + [.node(.set, command.node, index: 0)] + writes)
             return .propose([takeover.encode(header)], .agentWrite)
         case .absent where command.isBareAgent:
-            // It may have no right to a node that appears meanwhile (`LivenessWaiver`).
+            // The agent may have no right to a node that appears meanwhile (`LivenessWaiver`).
             let creation = Transaction([.node(.setIfUnchanged, command.node, index: 0)] + writes)
             return .propose([creation.encode(header)], .agentWrite)
         case .own, .absent, .anonymous:

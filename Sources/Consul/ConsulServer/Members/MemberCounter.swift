@@ -9,11 +9,12 @@ import StateMachine
 /// for a while, and a large catalog is counted on a worker while the last counts are served.
 final class MemberCounter {
     private var counts: MemberCounts?
-    /// Monotonic milliseconds.
+    /// When the members are next counted, in monotonic milliseconds.
     private var dueAt = Int64.min
     private var read: LongRead<MemberCounts>?
 
-    /// Nil until a large catalog has been counted once.
+    /// The members' counts, renewed at intervals. A large catalog is counted on a worker, and the
+    /// result is nil until that has finished once.
     func counts(on loop: ConsulLoop) throws(StateError) -> MemberCounts? {
         let now = loop.replica.clock.monotonic()
         guard now >= dueAt, read == nil else { return counts }

@@ -84,7 +84,7 @@ struct NodeClaim {
 }
 
 extension NodeClaim {
-    /// Nil if the request names no ID.
+    /// Fails if the request names no node ID.
     init?(of request: Request, to name: ByteString) {
         let id = request.parameters.first("node-id")
         if id.isEmpty { return nil }

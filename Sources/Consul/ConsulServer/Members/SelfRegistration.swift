@@ -60,7 +60,7 @@ package final class SelfRegistration: LoopClient {
             )
             loop.replica.propose(command.encode(CommandHeader()), from: slot, tag: Self.tokensTag)
         }
-        // Also if this attempt gets no result.
+        // Schedule the next attempt now, in case this one never gets a result.
         if isRegistered { tryAgain(milliseconds: loop.limits.registrationMilliseconds) }
         let commands = missing()
         let header = CommandHeader(level: loop.level)
@@ -223,13 +223,15 @@ package final class SelfRegistration: LoopClient {
         )
     }
 
-    /// Sorted by key. As in Consul, the configuration cannot replace the server's own pairs.
+    /// The server's own and the configured metadata, sorted by key. As in Consul, the configuration
+    /// cannot replace the server's own pairs.
     private static func merged(own: [Metadatum], configured: [Metadatum]) -> [Metadatum] {
         let others = configured.filter { pair in !own.contains { $0.key == pair.key } }
         return (own + others).sorted { $0.key < $1.key }
     }
 
-    /// All of it as one command. Equal rows keep their index, so a restart changes nothing.
+    /// The server's whole registration as one command. Equal rows keep their index, so a restart
+    /// changes nothing.
     static func registration(_ settings: ConsulSettings) -> Register {
         let metadata = [
             ("non_voter", "false"), ("raft_version", "3"), ("serf_protocol_current", "2"),

@@ -12,10 +12,10 @@ enum DiscoveryQuery: Hashable {
     case preparedQuery(id: ByteString)
     case explanation(ByteString)
     case execution(QueryExecution)
-    /// nil: of all kinds.
+    /// The config entries of one kind, or of all kinds if it is nil.
     case configEntries(ConfigEntry.Kind?)
     case configEntry(ConfigEntry.Kind, name: ByteString)
-    /// nil: of all nodes.
+    /// The coordinates of one node, or of all nodes if it is nil.
     case coordinates(of: ByteString?, isOfOtherSegment: Bool)
     /// A result that never changes.
     case constant(String)

@@ -18,7 +18,7 @@ package enum KeyringCall: Sendable {
 
     package struct Command: Sendable {
         package let verb: Verb
-        /// In base64, and not checked.
+        /// The key in base64, not yet validated.
         package var key: [UInt8] = []
         package var isLocalOnly = false
         package var liveAgents: [String] = []
@@ -76,7 +76,7 @@ enum KeyringRoutes {
         return command
     }
 
-    /// It has no effect: replies travel by TCP.
+    /// Validates the relay factor, although it has no effect: replies travel by TCP.
     private static func check(relayFactor text: String) throws(Response) {
         if text.isEmpty { return }
         guard let factor = Int(text) else {

@@ -32,7 +32,7 @@ enum OperatorRoutes {
         var index: UInt64?
     }
 
-    /// Nil for a GET.
+    /// Decodes a PUT of the autopilot configuration; returns nil for a GET.
     private static func decodeChange(
         _ request: Request,
         on loop: ConsulLoop
@@ -63,7 +63,7 @@ enum OperatorRoutes {
         }
         var condition = ObjectCondition.always
         if let index = change.index {
-            // To clients there always is a configuration.
+            // `cas=0` means "only if absent", and clients always see a configuration.
             if index == 0 { return .respond(.no) }
             condition = .index(index == AutopilotConfiguration.unstoredIndex ? 0 : index)
         }

@@ -12,7 +12,7 @@ import Synchronization
 ///
 /// While there are none, a request pays for one atomic load.
 package final class PendingChanges: Sendable {
-    /// Has `write` called off the event loop, and tells how that went.
+    /// A function that calls `write` off the event loop and reports the result.
     package typealias Save =
         @Sendable (PendingChanges, @escaping ServerServices.Reply<AdminResponse>) -> Void
 
@@ -27,12 +27,12 @@ package final class PendingChanges: Sendable {
     }
 
     private let state: Mutex<State>
-    /// Held while the file is written, so no event loop takes it.
+    /// Serializes writes of the file. It is held during I/O, so no event loop may take it.
     private let writing = Mutex(())
     private let hasAny: Atomic<Bool>
     private let saver: Save
 
-    /// Nil if the contents are damaged.
+    /// Fails if the contents are damaged.
     /// - Parameter contents: of the file; nil: there is none.
     package convenience init?(contents: [UInt8]?, save: @escaping Save) {
         guard let contents else { self.init(save: save); return }
@@ -85,7 +85,7 @@ package final class PendingChanges: Sendable {
             guard after.encoded.count <= ConsulLimits.pendingChangesBytesMax else {
                 return .text(500, "No cluster leader, and too many changes wait for one")
             }
-            // It is tried again only if another change has succeeded meanwhile.
+            // The change is retried only if another one has succeeded meanwhile.
             var isTaken = false
             update { state in
                 isTaken = state.entries == before
@@ -127,14 +127,14 @@ package final class PendingChanges: Sendable {
 
     // MARK: The catalog and the file
 
-    /// The catalog has these, or has refused them for good.
+    /// Drops the changes that the catalog has taken, or has refused for good.
     package func forget(_ handOver: PendingHandOver) {
         update { $0.entries.subtract(handOver.entries) }
     }
 
     package func save(_ reply: @escaping ServerServices.Reply<AdminResponse>) { saver(self, reply) }
 
-    /// Blocks.
+    /// Writes the changes to their file, blocking until that is done.
     /// - Parameter replace: makes these the file's contents, durably; nil: removes the file.
     package func write(by replace: (_ contents: [UInt8]?) throws -> Void) throws {
         try writing.withLock { _ in

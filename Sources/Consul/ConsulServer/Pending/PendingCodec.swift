@@ -46,7 +46,7 @@ extension PendingEntries {
         return writer.bytes
     }
 
-    /// Nil if the bytes are damaged, or of another version.
+    /// Fails if the bytes are damaged or have another format version.
     init?(decoding bytes: [UInt8]) {
         self.init()
         do {

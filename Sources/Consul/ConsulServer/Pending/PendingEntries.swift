@@ -8,9 +8,9 @@ import LogCommands
 struct PendingEntries: Equatable, Sendable {
     struct Entry<Value: Equatable & Sendable>: Equatable, Sendable {
         let id: ByteString
-        /// Nil: removed.
+        /// The service or check; nil if it was deregistered.
         var value: Value?
-        /// Of the client's token, whose rights are decided again when the cluster can do that.
+        /// The secret of the client's token. Its rights are checked again once there is a cluster.
         let secret: ByteString
     }
 
@@ -161,7 +161,7 @@ extension AgentChange {
         }
     }
 
-    /// False if it concerns what another server has.
+    /// Whether the change concerns this node, and not a service or check of another server.
     func isOf(node: ByteString) -> Bool {
         switch self {
         case .registerService, .registerCheck(_, nil, _): true

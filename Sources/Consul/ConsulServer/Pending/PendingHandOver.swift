@@ -13,7 +13,7 @@ package import StateMachine
 /// change that they do not allow is logged and left out.
 package struct PendingHandOver: Sendable {
     let entries: PendingEntries
-    /// To be applied in their order. Repeated ones change nothing.
+    /// The encoded commands, to be applied in order. Applying them again changes nothing.
     package private(set) var commands: [[UInt8]] = []
 
     /// Call it on the event loop, after a barrier.
@@ -137,7 +137,7 @@ private struct Plan {
         [.fixed(check.right(to: .write)), .check(node: node, id: check.id)]
     }
 
-    /// Nil if the entry's token lacks one of the rights.
+    /// The header for the entry's command; nil if its token is unknown or lacks one of the rights.
     private func header<Value>(
         of entry: PendingEntries.Entry<Value>,
         needing rights: [WriteRight]

@@ -107,7 +107,7 @@ struct PendingStore<Lower: AgentStore>: AgentStore {
         return all
     }
 
-    /// With its last heartbeat, and the name and tags that its service has now.
+    /// The check with its last heartbeat, and the name and tags that its service has now.
     private func current(_ stored: CheckDefinition) throws(Failure) -> CheckDefinition {
         var check = entries.current(stored, at: wallTime)
         if !check.serviceID.bytes.isEmpty, let owner = try service(check.serviceID)?.definition {

@@ -41,7 +41,7 @@ struct WaitingRoutes {
     private static let matcher = EndpointMatcher()
     private static var noLeader: Action { .respond(OutcomeResponse.respond(Refusal.noLeader)) }
 
-    /// Nil if the request's target is no path.
+    /// Fails if the request's target is not a path.
     init?(
         _ head: RequestHead,
         from client: ClientAddress,
@@ -237,7 +237,7 @@ struct WaitingRoutes {
         }
     }
 
-    /// Those of the process.
+    /// Responds with the process's resource metrics only.
     private func metrics(asPrometheus: Bool) -> Response {
         let process = services.own.process
         let metrics = process.resources()

@@ -25,9 +25,11 @@ package struct WaitingServices: Sendable {
         package let runChecks: @Sendable () async -> Void
         /// Ends the process.
         let stop: @Sendable () -> Void
-        /// That of the state which the node has stored, and cannot serve yet; nil: it has no state.
+        /// The protection in the node's stored state, which it cannot serve yet; nil if it has no
+        /// state.
         package var storedProtection: Protection?
-        /// It is told that its cluster exists, which may be stricter than its own settings.
+        /// Whether the node is to join an existing cluster, which may be stricter than its own
+        /// settings.
         package var isJoining = false
 
         package init(
@@ -60,7 +62,7 @@ package struct WaitingServices: Sendable {
     let own: Own
     /// Milliseconds since 1970.
     let wallTime: @Sendable () -> Int64
-    /// Those that the node has found, with itself.
+    /// The servers that the node has found, including itself.
     let servers: @Sendable () -> [ReplicaStatus.Server]
     /// Serves the probes.
     let inquire: @Sendable (NodeQuery) -> Response

@@ -62,7 +62,8 @@ enum PreparedQueryEvaluation {
         return alias.map { query.allows(AccessRight(.query, .read, on: $0)) } ?? false
     }
 
-    /// With ACLs off nobody can show the right, and a stored token counts again once they are on.
+    /// Whether the client may see a query's token. With ACLs off, the secret of an existing token
+    /// stays hidden, because it becomes valid again when they are turned on.
     private static func maySee(
         _ secret: ByteString,
         _ query: StateQuery,

@@ -13,7 +13,7 @@ enum PreparedQueryHandler {
     enum Input {
         case read(QueryRequest)
         case create(PreparedQuery)
-        /// nil deletes it.
+        /// Replaces the query with this ID, or deletes it if the new query is nil.
         case replace(id: ByteString, PreparedQuery?)
     }
 
@@ -82,7 +82,7 @@ enum PreparedQueryHandler {
 
     // MARK: Rights
 
-    /// To write the name that the query gets, and the one that it has.
+    /// A write needs the right to both the query's new name and its current one.
     static func requirement(
         _ input: Input,
         for request: Request,

@@ -13,10 +13,10 @@ import StateMachine
 /// token may read, or else the client's.
 struct QueryExecution: Hashable {
     private let name: ByteString
-    /// Not positive: all.
+    /// The most instances to return; zero or less means all.
     private let limit: Int
     private let isOfMesh: Bool
-    /// Goes before the query's own `Near`.
+    /// The request's `near`, which overrides the query's own `Near`.
     private let near: ByteString
     /// What `_agent` and `_ip` mean. Agents send both; neither grants anything.
     private let agent: ByteString
@@ -96,10 +96,10 @@ struct QueryExecution: Hashable {
         return QueryResult(response: .json(json.bytes), index: 1, hasHiddenRows: found.hasHidden)
     }
 
-    /// Clients look for its end.
+    /// The text must end in "ACL not found", which clients look for.
     private static let unknownToken = "the query's token does not exist: ACL not found"
 
-    /// At random, and then by distance.
+    /// Shuffles the instances, then sorts them by distance if there is a node to be near to.
     private func ordered(
         _ instances: [ServiceInstance],
         near stored: ByteString,

@@ -36,7 +36,7 @@ package final class ProtectionReporter: LoopClient {
 
     package func flush() {
         guard let slot, !loop.isRetiring else { return }
-        // Also if a request gets no result.
+        // Schedule the next attempt now, in case a request never gets a result.
         wait(milliseconds: ConsulLimits.sweepMilliseconds)
         guard loop.replica.status.notServingReason == nil else { return }
         guard hasCaughtUp else { return loop.replica.barrier(from: slot, tag: 0) }

@@ -10,7 +10,7 @@ struct ProtectionView {
     let servers: [ReplicaStatus.Server]
     let voters: [UInt64]
     private let member: UInt64
-    /// False below level 6, and until the member has a record.
+    /// Whether the member can declare its settings. That needs level 6, and a record of the member.
     let takesDeclaration: Bool
 
     static let strictest = Protection(
@@ -30,7 +30,8 @@ struct ProtectionView {
             loop.level >= .six && members.contains { $0.node == own && !$0.name.bytes.isEmpty }
     }
 
-    /// Nil if it would change nothing. Other voters may make a majority of old declarations.
+    /// The command that declares the settings, or nil if it would change nothing. Unchanged
+    /// settings can have an effect too, if the voters and thus the majority have changed.
     func declaration(of settings: Protection) -> ProtectionCommand? {
         let command = ProtectionCommand.declare(settings, member: member, voters: voters)
         return takesDeclaration && cluster.applying(command) != cluster ? command : nil
@@ -44,7 +45,7 @@ struct ProtectionView {
         return settings.raised(to: cluster.mode).covers(possible)
     }
 
-    /// The servers whose settings match, with those.
+    /// The names and declared settings of the servers whose settings match.
     func settings(
         where matches: (Protection) -> Bool
     ) -> [(name: String, settings: Protection)] {

@@ -34,11 +34,11 @@ final class BlockingQueries {
     private enum State {
         /// Nothing has changed since the last evaluation.
         case current
-        /// It is evaluated at this time (monotonic milliseconds).
+        /// The query is evaluated at this time (monotonic milliseconds).
         case paused(until: Int64)
-        /// It is evaluated after a barrier.
+        /// The query is evaluated after a barrier.
         case confirming(serial: Int)
-        /// It is evaluated in a turn of its share.
+        /// The query is evaluated when its share gets a turn.
         case queued
         /// A worker evaluates it. If a change or a client has come since, that is repeated.
         case running(LongEvaluation, isOutdated: Bool)
@@ -47,7 +47,7 @@ final class BlockingQueries {
     /// One query and its clients.
     private struct Entry {
         let query: StateQuery
-        /// Whose turns it takes: see `ShareID.joined`.
+        /// The fair share that evaluations are charged to; see `ShareID.joined`.
         var share: ShareID
         /// The result that the clients have seen; nil until the first evaluation.
         var known: QueryResult.Content?

@@ -24,7 +24,7 @@ final class BodyFile: Sendable {
     private let folder: BodyFolder
     private let written = Atomic(0)
 
-    /// Nil if no file can be made.
+    /// Fails, and reports the error, if the file cannot be created.
     init?(in folder: BodyFolder) {
         let number = folder.fileCount.add(1, ordering: .relaxed).newValue
         let path = "\(folder.path)/response-\(number).tmp"
@@ -65,7 +65,7 @@ final class BodyFile: Sendable {
         }
     }
 
-    /// Nil at the end.
+    /// Reads a piece of the body; returns nil at the end of the file.
     func piece(at offset: Int) throws(DiskError) -> [UInt8]? {
         let bytes = try contents.file.read(at: offset, count: ConsulLimits.bodyFilePieceBytes)
         return bytes.isEmpty ? nil : bytes

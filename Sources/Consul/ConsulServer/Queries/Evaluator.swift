@@ -18,7 +18,7 @@ final class Evaluator {
     private var pauseEnds: [Int: Int64] = [:]
     /// When the pauses that are over are next dropped.
     private var nextSweep = Int64.min
-    /// By the clients that get their results, whatever the index.
+    /// The evaluations under way, by each client that takes the result whatever its index.
     private var pending: [ObjectIdentifier: LongEvaluation] = [:]
 
     init(on loop: ConsulLoop) {
@@ -57,17 +57,17 @@ final class Evaluator {
         -> QueryResult?
     {
         switch query.subject {
-        // Its bytes are only copied.
+        // Reading one key only copies its bytes, so it needs no budget.
         case .key(let key, let raw):
             try loop.replica.read { view throws(StateError) in
                 try KeyEvaluation.key(key, raw: raw, in: view)
             }
-        // Their number and sizes are limited.
+        // Events are limited in number and size, so they need no budget.
         case .events(let events):
             try loop.replica.read { view throws(StateError) in
                 try events.evaluate(for: query, in: view, on: loop)
             }
-        // Its handler has tried.
+        // The transaction's handler has already tried it on the loop.
         case .transaction: nil
         default: try countedResult(of: query, on: loop)
         }
@@ -193,7 +193,7 @@ final class Evaluator {
 }
 
 extension StateQuery {
-    /// On any thread. The query must be `authorized`.
+    /// Evaluates the query; safe on any thread. The query must be `authorized`.
     func result(
         in view: borrowing StateView,
         bytesMax: Int,

@@ -73,7 +73,7 @@ final class LongEvaluation {
                 return
             }
             defer { loop.replica.end() }
-            // Opening the snapshot may have released it.
+            // Opening the snapshot may have released this evaluation.
             self?.end(with: made, premise: premise, on: loop)
         }
     }
@@ -98,8 +98,8 @@ final class LongEvaluation {
 }
 
 extension ShareID {
-    /// Whose turns the work for both takes: what several clients wait for must not wait behind the
-    /// other work of one of them.
+    /// The share to charge for work that serves both. Work for several clients goes to the server's
+    /// share, so that it never waits behind one client's other work.
     func joined(with other: ShareID) -> ShareID { self == other ? self : .server }
 }
 

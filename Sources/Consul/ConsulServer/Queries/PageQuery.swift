@@ -4,7 +4,7 @@ package import StateMachine
 /// A page of keys or of the catalog, which an `APIExtension` evaluates. Blocking, rights and
 /// headers are those of Consul's lists, and equal pages share one evaluation.
 package protocol PageQuery: Hashable, Sendable {
-    /// On any thread.
+    /// Evaluates the page. This may be called on any thread.
     func result(readableWith rights: Rights, in view: borrowing StateView) throws(StateError)
         -> QueryResult
 }

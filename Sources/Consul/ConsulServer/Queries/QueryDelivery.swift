@@ -13,7 +13,7 @@ enum QueryDelivery {
     case longResponse(StateQuery, to: [ConsulConnection])
     case charge(steps: Int, to: ConsulConnection)
     case start(LongEvaluation)
-    /// It goes to `BlockingQueries.resume` after the barrier.
+    /// Wait for the barrier, then pass the query to `BlockingQueries.resume`.
     case confirm(BlockingQueries.Unconfirmed, by: ConsulLoop.Wait)
 }
 

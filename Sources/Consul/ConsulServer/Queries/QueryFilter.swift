@@ -58,7 +58,7 @@ struct FilteredList {
     /// Whether the filter matches an element, given as JSON.
     func admits(_ element: [UInt8]) -> Bool {
         guard let filter else { return true }
-        // For writing and parsing it.
+        // Writing and parsing the element are charged to the budget.
         guard budget?.take(steps: 4 * element.count) != false,
             let value = try? JSONParser.parse(element.rawSpan, depthMax: 64)
         else { return false }

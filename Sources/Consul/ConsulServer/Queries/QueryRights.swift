@@ -7,14 +7,15 @@ import StateMachine
 
 /// Who asks a query. Its token is looked up for each result, since a query may have waited.
 struct QueryClient: Hashable {
-    /// As sent; "": the server's default, which may change while the query waits.
+    /// The secret that the client sent. Empty means the server's default token, which may change
+    /// while the query waits.
     let secret: ByteString
     let accessor: ByteString
-    /// Milliseconds since 1970.
+    /// When the token expires, in milliseconds since 1970.
     let expiresAt: Int64?
     private let hasIndexOnDenial: Bool
 
-    /// nil if ACLs are disabled, or the endpoint needs no right.
+    /// Fails if ACLs are disabled, or the endpoint needs no right.
     init?(_ request: Request) {
         guard let authorizer = request.authorizer else { return nil }
         secret = authorizer.isDefault ? "" : authorizer.secret
@@ -73,7 +74,7 @@ extension StateQuery.Subject {
         case .session, .nodeSessions, .sessions, .nodes, .services, .serviceInstances, .node,
             .nodeServices, .address, .nodeHealth, .serviceChecks, .serviceHealth, .state, .survey:
             nil
-        // Their evaluations decide.
+        // These subjects check rights during their evaluation.
         case .agentService, .acl, .discovery, .events, .transaction: nil
         }
     }

@@ -11,13 +11,14 @@ struct QueryWaiters {
         let connection: ConsulConnection
         let query: BlockingQueryID
         let client: QueryClient?
-        /// Its place among the waiters of its query.
+        /// The waiter's position among the waiters of its query.
         var position: Int
         var minIndex: UInt64
         /// Whether the client has the result of the query's last evaluation. One that brings a
         /// higher index from another server may have any other.
         var hasKnownResult: Bool
-        /// It came after the running evaluation began, whose snapshot may be too old for it.
+        /// Whether the waiter arrived during the running evaluation, whose snapshot may be too old
+        /// for it.
         var isLate: Bool
         /// Names the barrier after which its wait ends; 0 while there is none.
         var endSerial = 0

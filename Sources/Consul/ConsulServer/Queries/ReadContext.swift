@@ -9,11 +9,11 @@ import StateMachine
 struct ReadContext {
     struct Facts: Sendable {
         let settings: ConsulSettings
-        /// Of clients that send none.
+        /// The token secret for clients that send none.
         let defaultSecret: ByteString
         /// Milliseconds since 1970.
         let now: Int64
-        /// For the bodies that repeat the headers.
+        /// The response headers' values, which some bodies repeat.
         let metadata: ResponseMetadata
         /// Orders a prepared query's instances.
         let seed: UInt64
@@ -37,13 +37,13 @@ struct ReadContext {
         rights = loop.rights
     }
 
-    /// For another thread.
+    /// Creates a context with its own cache of rights, for use off the event loop.
     init(_ facts: Facts) {
         self.facts = facts
         rights = RightsCache(scope: facts.scope)
     }
 
-    /// Nil if it does not exist or has expired.
+    /// Resolves a token; returns nil if it does not exist or has expired.
     func token(secret: ByteString, in view: borrowing StateView) throws(StateError)
         -> ResolvedToken?
     {

@@ -49,7 +49,7 @@ package struct StateQuery: Hashable, Sendable {
         var tags: [ByteString] = []
         /// Pairs that a node's metadata must have.
         var nodeMetadata: [[ByteString]] = []
-        /// Only instances that speak the mesh's protocol themselves.
+        /// Whether to select only instances that speak the mesh's protocol themselves.
         var isNativeOnly = false
 
         /// Topics that the selection itself depends on.
@@ -84,7 +84,7 @@ package struct StateQuery: Hashable, Sendable {
     var near: Vicinity?
     /// A list stops growing beyond this size; `Evaluator` sets it, and refuses such a list.
     var bytesMax = Int.max
-    /// That of the view in which it is being evaluated.
+    /// The budget of the view in which the query is being evaluated.
     var budget: StepBudget?
 
     var isOfOneKey: Bool { if case .key = subject { true } else { false } }
@@ -134,7 +134,7 @@ package struct StateQuery: Hashable, Sendable {
 /// The result of a query at one index.
 package struct QueryResult: Sendable {
     var response: Response
-    /// Has the body in place of `response`. Only a worker makes one.
+    /// A file that holds the body instead of `response`. Only a worker makes one.
     var file: BodyFile?
     var index: UInt64
     /// Nothing was found. A blocking query waits while that stays so.
@@ -161,7 +161,7 @@ package struct QueryResult: Sendable {
         case missing
         /// The hash of the body.
         case hashed(UInt64)
-        /// Only the index shows a change.
+        /// The content is not compared: only the index shows a change.
         case any
 
         /// Whether a client that has seen `other` gains nothing from it.

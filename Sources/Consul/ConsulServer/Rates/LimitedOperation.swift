@@ -12,7 +12,7 @@ struct LimitedOperation: Equatable {
 }
 
 extension LimitedOperation {
-    /// Nil if the request is exempt.
+    /// Fails if the request is exempt from rate limits.
     init?(_ request: Request, on loop: ConsulLoop) {
         isWrite =
             switch request.endpoint.row.rate {
@@ -29,7 +29,8 @@ extension LimitedOperation {
         }
     }
 
-    /// A long one is not decoded to find out, since no right has been checked yet.
+    /// Whether the request is a read-only transaction. A long body is not decoded to find out,
+    /// since no right has been checked yet.
     private static func isReadingTransaction(_ request: Request, on loop: ConsulLoop) -> Bool {
         guard request.endpoint.bodyKind == .transaction,
             request.body?.readableBytes ?? 0 <= ConsulLimits.bodyOnLoopBytesMax

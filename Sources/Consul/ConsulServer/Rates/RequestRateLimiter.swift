@@ -22,7 +22,7 @@ package final class RequestRateLimiter: Sendable {
     private let writes = TokenBucket()
     private let report: @Sendable (Excess) -> Void
 
-    /// It begins disabled.
+    /// Creates a limiter that is disabled at first.
     /// - Parameter report: called on the request's event loop.
     package init(report: @escaping @Sendable (Excess) -> Void) { self.report = report }
 
@@ -53,11 +53,11 @@ package final class RequestRateLimiter: Sendable {
 
 /// A token bucket without a lock: its whole state is the time at which it is full again.
 private final class TokenBucket: Sendable {
-    /// It holds the tokens of ten seconds, as Consul's does.
+    /// The bucket holds ten seconds' worth of tokens, as Consul's does.
     private static let burstNanoseconds: Int64 = 10_000_000_000
 
     private let rate = Atomic<Int>(-1)
-    /// Monotonic nanoseconds.
+    /// When the bucket is full again, in monotonic nanoseconds.
     private let fullAt = Atomic<Int64>(.min)
 
     /// Another rate begins with a full bucket.

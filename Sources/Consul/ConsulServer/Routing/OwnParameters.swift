@@ -8,7 +8,7 @@ import Replica
 /// The rules for the parameters of the routes that Consul lacks. In Consul's own routes most
 /// switches count whatever their value, and unknown parameters are ignored.
 enum OwnParameters {
-    /// Those that are off unless they are given. Handlers only ask whether one is there.
+    /// The boolean parameters, which are off unless given. Handlers only test for their presence.
     private static let switches = [
         "stale", "consistent", "verbose", "recurse", "exact", "parents", "sequential", "ephemeral",
         "container", "dry-run", "force", "missing", "overwrite", "numbered",

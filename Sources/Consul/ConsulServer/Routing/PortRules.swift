@@ -13,7 +13,7 @@ package struct PortRules: Sendable {
     /// What a client has shown at the peer port.
     package enum Proof: Sendable {
         case nothing
-        /// Any of the CA.
+        /// Any certificate that the CA has issued.
         case certificate
         /// The peer key, or a certificate that was made for an agent or a node.
         case agent
@@ -28,7 +28,7 @@ package struct PortRules: Sendable {
     }
 
     package struct Client {
-        /// Nil at the other ports.
+        /// What the client has proved at the peer port; nil at the other ports.
         package var peerProof: Proof?
         /// Whether it passes on the requests of others.
         package var isAgent = false
@@ -56,13 +56,14 @@ package struct PortRules: Sendable {
     package var reachOfCertificates = Reach.network
     /// Whether the operator wants agents at the peer port that cannot show that they are agents.
     package var expectsAnyAgent = false
-    /// Otherwise whoever the peer port admits could join, and get all data so.
+    /// Whether joining needs a certificate. If not, whoever the peer port admits could join as a
+    /// node and so get all data.
     package var nodesNeedCertificates = false
     package var keepsSnapshotsLocal = false
 
     package init() {}
 
-    /// It changes the members if it names a server.
+    /// The force-leave endpoint, which changes the cluster's members if it names a server.
     private static let forceLeave = AgentRoute.forceLeave.endpoint
 
     /// Whether `Client.znodeRole` matters for the endpoint.

@@ -49,7 +49,8 @@ package struct Request {
     var cacheControl = ""
     package var body: ByteBuffer?
     package var client = ClientAddress.none
-    /// Nil unless the body is above `ConsulLimits.bodyOnLoopBytesMax`.
+    /// Set only if the body is larger than `ConsulLimits.bodyOnLoopBytesMax`, and so is decoded on
+    /// another thread.
     var longBody: LongBody?
     /// What the client has shown at the peer port; nil at the others.
     var peerProof: PortRules.Proof?
@@ -81,7 +82,7 @@ package struct Request {
     var hasWaited = false
     /// The result of `HandlerAction.verify`.
     var verification: VerificationResult?
-    /// Of its commands with `ResponseKind.handleAgain`, in order.
+    /// The outcomes of the commands proposed with `ResponseKind.handleAgain`, in order.
     package var outcomes: [Outcome] = []
     /// The CreateIndex of the auth method by which a login was decided.
     var authMethodIndex: UInt64 = 0
@@ -109,7 +110,7 @@ package struct Request {
         return CommandHeader(client: who, token: token, permit: authorizer?.permit)
     }
 
-    /// For commands with definitions, whose form depends on the cluster's level.
+    /// The header for commands with definitions, whose form depends on the cluster's level.
     func definitionHeader(_ loop: ConsulLoop) -> CommandHeader {
         var header = commandHeader
         header.level = loop.level
@@ -170,18 +171,18 @@ package enum HandlerAction {
 
 /// How the outcome of a command becomes a response.
 package enum ResponseKind {
-    /// true or false.
+    /// Respond with `true` or `false`.
     case keyWrite
-    /// 200 with "true".
+    /// Respond with 200 and "true".
     case catalogWrite
-    /// 200 with no body.
+    /// Respond with 200 and no body.
     case agentWrite
-    /// {"ID": ...}
+    /// Respond with `{"ID": ...}`.
     case sessionCreate(id: ByteString)
     case transaction(operations: [TransactionOperation], places: [Int])
     /// The token; `hasID`: with its secret also as "ID", as the bootstrap responds.
     case token(hasID: Bool)
-    /// None yet: the request is handled again, with the outcome of its one command.
+    /// Send no response yet, but handle the request again with the outcome of its one command.
     indirect case handleAgain(Request)
     /// What the function makes of the outcome of a znode's write.
     case znode(@Sendable (ZnodeOutcome) -> Response)

@@ -2,7 +2,7 @@ import ConsulProtocol
 
 /// The routes of an event loop, by their endpoints.
 final class RouteTable {
-    /// By the endpoint's index. One whose module is not there is served like an unknown path.
+    /// The routes by endpoint index. An endpoint that no module serves acts as an unknown path.
     let routes: [Route]
     private let matcher = EndpointMatcher()
 

@@ -15,7 +15,7 @@ final class SnapshotReceiver {
     private let loop: ConsulLoop
     private weak var connection: ConsulConnection?
     private var header = CommandHeader()
-    /// Nil until it is open, and once it is submitted.
+    /// The upload in progress; nil before it is opened and after it is submitted.
     private var upload: SnapshotUpload?
     private var held: [UInt8] = []
     private var isWriting = false

@@ -12,7 +12,7 @@ struct ServiceSummaries {
         var kind: ByteString = ""
         var datacenter: ByteString = ""
         var tags: Set<ByteString> = []
-        /// Once for each instance.
+        /// The node of each instance, so a name may repeat.
         var nodes: [ByteString] = []
         var sources: [ByteString] = []
         var knownSources: Set<ByteString> = []

@@ -14,7 +14,7 @@ struct ACLQuery: Hashable {
         case ownRights(accessor: ByteString)
         case policies
         case policy(ACLReference)
-        /// Those that link the policy; empty: all.
+        /// The roles that link the policy, or all roles if `policy` is empty.
         case roles(policy: ByteString)
         case role(ACLReference)
         case login(LoginQuery)

@@ -12,9 +12,9 @@ package import StateMachine
 package struct Authorizer: Equatable {
     /// The token's accessor ID.
     package var accessor: ByteString?
-    /// As the client sent it; empty for an anonymous one.
+    /// The token's secret as the client sent it; empty for an anonymous client.
     package var secret: ByteString
-    /// Milliseconds since 1970.
+    /// When the token expires, in milliseconds since 1970.
     package var expiresAt: Int64?
     package var rights: Rights
     /// Goes into the request's commands; nil for a read, and below level 3.
@@ -84,7 +84,8 @@ package struct Authorizer: Equatable {
 }
 
 extension Request {
-    /// Also where the default policy would grant what `PortRules` refuse while ACLs are off.
+    /// Whether only an explicit rule can grant the request. Besides the flagged endpoints, this
+    /// holds where the default policy would grant what `PortRules` refuse while ACLs are off.
     fileprivate var ignoresDefaultPolicy: Bool {
         endpoint.flags.contains(.ignoresDefaultPolicy)
             || endpoint.subject == .members && method != .get && isKeptFromZnodes?() == true
@@ -121,7 +122,8 @@ extension Request {
         return request
     }
 
-    /// For what acts without a command: the wait after which a follower knows of every revocation.
+    /// The wait after which a follower knows of every revoked right, or nil if none is needed. It
+    /// is for handlers that act without proposing a command.
     func waitForRevocations(on loop: ConsulLoop) -> HandlerAction? {
         guard authorizer != nil, loop.status.knowsLeader, !loop.status.isLeader,
             loop.status.notServingReason == nil

@@ -61,7 +61,7 @@ enum ExplanationHandler {
         }
     }
 
-    /// Nil if the token does not exist or has expired.
+    /// The explainer of a token's rights; nil if the token does not exist or has expired.
     private static func explainer(
         of accessor: ByteString,
         on loop: ConsulLoop
@@ -82,7 +82,7 @@ private struct Explainer {
     private typealias Finding = (source: RuleSource, rule: AccessRule)
 
     private let rights: Rights
-    /// Each with what it would allow alone.
+    /// The sources of the token's rules, each with the rights that it would give alone.
     private let sources: [(source: RuleSource, alone: Rights)]
 
     init(rights: Rights, sources: [RuleSource]) {

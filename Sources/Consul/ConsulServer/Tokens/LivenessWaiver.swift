@@ -8,7 +8,7 @@ import StateMachine
 /// What an agent may do on the peer port without a token: what Consul's does by gossip, which the
 /// key guards and ACLs do not. See `Need.unlessWaived`.
 enum LivenessWaiver {
-    /// It keeps the node with its ID alive, or learns that there is none.
+    /// Lets an agent keep the node with its own ID alive, or learn that there is no such node.
     static func ofHeartbeat(
         _: Void,
         for request: Request,
@@ -21,7 +21,7 @@ enum LivenessWaiver {
         return node.definition.id == claim.id ? [.node(name, unlessAt: node.modifyIndex)] : nil
     }
 
-    /// It creates its node if the name and the ID are free.
+    /// Lets an agent create its node if the name and the ID are free.
     static func ofRegistration(
         _ body: RegisterBody,
         for request: Request,

@@ -18,8 +18,9 @@ package enum Need<Input>: Sendable {
     case lookedUp(@Sendable (Request, ConsulLoop) throws(StateError) -> Requirement)
     /// The right follows from the decoded request. The function must not act.
     case decoded(@Sendable (Input, Request, ConsulLoop) throws(StateError) -> Requirement)
-    /// That need, unless the request comes from the peer port and `waiver` returns rights for it:
-    /// those that it needs if the catalog changes before it is applied. The function must not act.
+    /// The wrapped need applies, unless the request comes from the peer port and `waiver` returns
+    /// rights for it. Those are needed only if the catalog changes before the request is applied.
+    /// `waiver` must have no side effects.
     indirect case unlessWaived(
         Need,
         waiver: @Sendable (Input, Request, ConsulLoop) throws(StateError) -> [WriteRight]?

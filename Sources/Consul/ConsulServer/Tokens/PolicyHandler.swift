@@ -12,7 +12,8 @@ import StateMachine
 enum PolicyHandler {
     struct Input {
         let body: PolicyBody
-        /// Parsed with a long body, on its thread; those of a short one wait for the right.
+        /// The rules of a long body, parsed on the thread that decodes it. Those of a short body
+        /// are parsed only after the client's right was checked.
         fileprivate var rules: Result<[AccessRule], PolicyError>?
 
         fileprivate var parsedRules: Result<[AccessRule], PolicyError> {

@@ -70,7 +70,7 @@ enum TokenEvaluation {
         }
     }
 
-    /// In place of a secret, for a client that may read ACLs but not write them.
+    /// The text shown in place of a secret, for a client that may read ACLs but not write them.
     private static let hiddenSecret: ByteString = "<hidden>"
 
     // MARK: Tokens

@@ -189,7 +189,7 @@ enum TokenHandler {
             return ACLWrite.failure(error)
         }
         if let wait = request.wait(for: .leader, on: loop) { return wait }
-        // It is shown in both spellings.
+        // The accessor is shown in both spellings, so neither may be in use.
         for shown in [accessor, accessor.lowercased] {
             guard try isInUse(shown, on: loop) else { continue }
             return ACLWrite.failure(ErrorTexts.text(TokenError.accessorInUse))

@@ -23,7 +23,7 @@ package struct TokenSettings: Sendable {
         set { (isEnabled, allowsByDefault) = (newValue > .off, newValue < .deny) }
     }
 
-    /// As named in the responses; without access control everything is allowed.
+    /// The default policy as named in the responses; without access control everything is allowed.
     package var defaultPolicy: DefaultPolicy {
         isEnabled && !allowsByDefault ? .deny : .allow
     }

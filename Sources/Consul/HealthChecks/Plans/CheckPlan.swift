@@ -29,7 +29,7 @@ struct CheckPlan {
     let serverName: String
     let skipsVerification: Bool
 
-    /// nil for checks that are not the runner's: TTL, alias and Docker checks.
+    /// Fails for the checks that the runner does not run: TTL, alias and Docker checks.
     init?(_ probe: CheckProbe, from source: CheckSource = .remote, _ settings: CheckRunnerSettings)
     {
         do throws(CheckError) {

@@ -4,9 +4,9 @@ import GoFormats
 
 /// The URL of an HTTP check, parsed as by Go's net/url, with its errors.
 struct CheckURL: Equatable {
-    /// As given, without the password.
+    /// The URL as given, with its password hidden.
     let text: String
-    /// In lower case; empty if there is none.
+    /// The scheme in lower case; empty if there is none.
     private(set) var scheme = ""
     /// Host and port as written.
     private(set) var authority = ""
@@ -14,7 +14,7 @@ struct CheckURL: Equatable {
     private(set) var address = HostPort(host: "", port: 0)
     /// Path and query, for the request line.
     private(set) var target = "/"
-    /// "USER:PASSWORD".
+    /// The URL's credentials, as "USER:PASSWORD".
     private(set) var credentials: [UInt8]?
 
     init(_ text: String) throws(CheckError) {
@@ -40,7 +40,8 @@ struct CheckURL: Equatable {
         self.target = target.hasPrefix("/") ? target : "/\(target)"
     }
 
-    /// For the `Host` field: the zone of an IPv6 address means nothing to another machine.
+    /// The value of the `Host` field. It omits the zone of an IPv6 address, which means nothing to
+    /// another machine.
     var hostField: String {
         guard authority.hasPrefix("["), let zone = authority.firstIndex(of: "%"),
             let bracket = authority.lastIndex(of: "]")
@@ -49,7 +50,7 @@ struct CheckURL: Equatable {
     }
 
     var isSecure: Bool { scheme == "https" }
-    /// Only a proxy has such a URL.
+    /// Whether the URL names a SOCKS proxy.
     var isSOCKS: Bool { scheme == "socks5" || scheme == "socks5h" }
 
     /// Why Go's client sends no request there; nil: it does.

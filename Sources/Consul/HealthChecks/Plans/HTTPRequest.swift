@@ -7,7 +7,7 @@ import GoFormats
 struct HTTPRequest {
     private(set) var url: CheckURL
     private(set) var method: String
-    /// Of the first request, which redirects do not change.
+    /// Properties of the first request, which redirects do not change.
     private let first: (method: String, host: String, hasReferer: Bool)
     /// The `Host` field that the check gives.
     private var host: String?

@@ -5,7 +5,7 @@ import HTTP
 /// The response to one request, read piece by piece. Errors before the body are those of Go's
 /// client; in the body they only end it, since Consul judges by the status.
 package struct HTTPResponse {
-    /// As the service words it: "200 OK".
+    /// The status as the service sent it, such as "200 OK".
     package private(set) var status = ""
     package private(set) var code = 0
     private(set) var location = ""
@@ -63,7 +63,7 @@ package struct HTTPResponse {
         throw CheckError(lineBytes == 0 ? "EOF" : "unexpected EOF")
     }
 
-    /// In the words of Go's client.
+    /// The error for a malformed response, in the words of Go's client.
     private func broken(_ error: ResponseError) -> CheckError {
         switch error {
         case .notHTTP(let bytes): broken("malformed HTTP response", quoting: bytes)

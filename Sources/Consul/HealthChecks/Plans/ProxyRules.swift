@@ -30,7 +30,7 @@ struct ProxyRules {
         secure = read(value("HTTPS_PROXY"), of: "HTTPS_PROXY")
     }
 
-    /// Nil: the service is asked directly.
+    /// The proxy to use for a URL, or nil to connect directly.
     func proxy(for url: CheckURL) -> CheckURL? {
         guard let proxy = url.isSecure ? secure : plain else { return nil }
         let (host, port) = (url.address.host.lowercased(), url.address.port)

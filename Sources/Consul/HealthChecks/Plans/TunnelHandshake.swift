@@ -7,7 +7,7 @@ struct TunnelHandshake {
     enum Action: Equatable {
         case wait
         case send([UInt8])
-        /// From now on the bytes are the service's, which does not speak first.
+        /// The tunnel is open. Further bytes come from the service, which never speaks first.
         case open
     }
 

@@ -4,7 +4,8 @@ import NIOCore
 
 /// Sends an HTTP request, follows redirects, and judges by the status of the last response.
 final class HTTPRun: ProbeRun {
-    /// For a block of 1 KiB or more, as NIO's first one is, glibc merges all small free ones.
+    /// Receive buffers start below 1 KiB. Allocating a larger block, such as NIO's default, makes
+    /// glibc merge all its small free blocks.
     private static let buffers = AdaptiveRecvByteBufferAllocator(
         minimum: 512,
         initial: 512,

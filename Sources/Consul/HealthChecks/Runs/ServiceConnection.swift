@@ -10,9 +10,9 @@ final class ServiceConnection {
 
     struct Proxy {
         let url: CheckURL
-        /// Of the connection to the proxy itself.
+        /// The TLS settings of the connection to the proxy itself.
         let tls: TLSChoice?
-        /// False: the proxy reads the request, and passes it on.
+        /// Whether the proxy opens a tunnel. If not, it reads the request and passes it on.
         let tunnels: Bool
     }
 
@@ -31,9 +31,9 @@ final class ServiceConnection {
     private let target: HostPort
     private let tls: TLSChoice?
     private var deadline = NIODeadline.distantPast
-    /// Those that were not tried, the next one last.
+    /// The addresses that have not been tried, in reverse order.
     private var addresses: [SocketAddress] = []
-    /// Of the first address.
+    /// The first address's error, which is reported if all addresses fail.
     private var failure: CheckError?
     private var channel: (any Channel)?
     private var onOpen: ((Opened) -> Void)?

@@ -4,7 +4,7 @@ import TransportSecurity
 
 /// Makes the TLS contexts of checks, and keeps them. Used only on its event loop.
 final class TLSContexts {
-    /// Those of Go.
+    /// The key exchanges that Go's TLS client offers.
     private static let curves: [NIOTLSCurve] = [
         .x25519_MLKEM768, .x25519, .secp256r1, .secp384r1, .secp521r1,
     ]

@@ -80,6 +80,6 @@ private final class DatagramExchange: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) { onEnd.take()?(nil) }
 
-    /// Among others, the system's report that nobody listens.
+    /// The errors include the system's report that nobody listens at the port.
     func errorCaught(context: ChannelHandlerContext, error: any Error) { onEnd.take()?(error) }
 }

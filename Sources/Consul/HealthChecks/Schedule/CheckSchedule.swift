@@ -32,7 +32,7 @@ final class CheckSchedule {
         let plan: CheckPlan
         var thresholds: StatusThresholds
         var gate: ReportGate
-        /// Unless `isRunning`, a run that ended and was busy then.
+        /// The current run. Unless `isRunning`, it is one that was still busy when it ended.
         var run: ProbeRun?
         var isRunning = false
 

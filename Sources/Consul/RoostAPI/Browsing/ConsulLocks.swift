@@ -102,7 +102,7 @@ struct ConsulLocks {
     ) throws(StateError) -> (found: [Held], isComplete: Bool) {
         var found: [Held] = []
         var seen = 0
-        // The record is a row too.
+        // One more row is allowed for the semaphore's own record.
         let rowsMax = ConsulLimits.contendersMax + 1
         _ = try view.forEachKey(readableWith: keys.rights, prefix: folder, from: start) {
             entry throws(StateError) in

@@ -12,7 +12,7 @@ struct KeyPage: PageQuery {
     let prefix: ByteString
     /// `?recurse`: no key is cut.
     private let isFlat: Bool
-    /// Its position follows the prefix.
+    /// The requested page. Its start is relative to the prefix.
     private let range: PageRange
     private let values: InlineValues
 

@@ -13,7 +13,7 @@ struct LockReport {
 
     struct Contender {
         var path: ByteString
-        /// Nil if the client may not read it.
+        /// The contender's session; nil if the client may not read it.
         var session: ByteString?
         var name: ByteString = ""
         var node: ByteString?
@@ -25,9 +25,9 @@ struct LockReport {
     /// How many may hold it; nil: any number, or it is not recorded.
     var limit: Int?
     var holders: [Contender] = []
-    /// Nil: they leave no trace in the state.
+    /// The contenders that wait; nil for a kind of lock whose waiters leave no trace in the state.
     var waiters: [Contender]? = []
-    /// False: there are too many contenders to tell who holds it.
+    /// Whether all contenders were read. If there are too many, the holders are unknown.
     var isComplete = true
 
     func add(to page: inout Page) {

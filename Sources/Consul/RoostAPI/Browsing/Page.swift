@@ -43,7 +43,7 @@ struct InlineValues: Hashable {
 /// A page that is being written. It is limited in items, in bytes, and in the rows that are read
 /// for it, so that it takes its event loop a short time whatever the state holds.
 struct Page {
-    /// Within the list of items.
+    /// The page's JSON so far, with the array `Items` still open.
     var json = JSONWriter(reserving: 4_096)
     var itemCount = 0
     var rowCount = 0

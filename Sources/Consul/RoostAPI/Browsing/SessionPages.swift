@@ -14,7 +14,7 @@ struct SessionPages {
     private let range: PageRange
     /// `?id=`.
     private let id: ByteString?
-    /// Of the paths of locks, and of what is held.
+    /// The prefix that selects locks, and held keys and znodes, by their paths.
     private let prefix: [UInt8]
     private let settings: ZnodeSettings
 
@@ -198,7 +198,7 @@ struct SessionPages {
 private struct HeldSample {
     private var names: [ByteString] = []
     private var rowCount = 0
-    /// Another one is visible, or the search for one was given up.
+    /// Whether a further name is visible, or the search for one was given up.
     private var hasMore = false
 
     mutating func add(_ name: ByteString, isVisible: Bool) -> PageStep {
@@ -231,7 +231,7 @@ extension Page {
 }
 
 extension SessionID {
-    /// Reads `description`.
+    /// Parses the hexadecimal form that `description` prints.
     init?(text: ByteString) {
         let text = text.text
         guard text.hasPrefix("0x"), let bits = UInt64(text.dropFirst(2), radix: 16) else {

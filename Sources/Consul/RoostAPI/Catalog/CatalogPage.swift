@@ -28,7 +28,7 @@ struct CatalogPage: PageQuery {
     let limit: Int
     let after: Cursor?
     let healths: Set<Health>
-    /// Nil: all.
+    /// The service that the page is limited to, if any.
     let service: ByteString?
     let node: ByteString?
     /// `?order=availability`, of services.
@@ -118,7 +118,7 @@ struct PageSelection<Row> {
     typealias Entry = (cursor: CatalogPage.Cursor, row: Row)
 
     private let page: CatalogPage
-    /// By health, each in the order of positions.
+    /// The selected rows, in a list for each health, ordered by position.
     private var kept = [[Entry]](repeating: [], count: Health.allCases.count)
     private(set) var counts = HealthCounts()
 

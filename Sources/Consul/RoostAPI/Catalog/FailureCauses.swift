@@ -19,7 +19,7 @@ struct FailureCauses {
         var oldest: CheckRecord
         var checkCount = 0
         var nodes: Set<ByteString> = []
-        /// By the name in lower case.
+        /// The affected services' names, keyed by their lower-case form.
         var services: [ByteString: ByteString] = [:]
         var instanceCount = 0
     }

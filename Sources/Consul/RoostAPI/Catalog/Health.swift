@@ -33,7 +33,7 @@ enum Health: Int, CaseIterable, Comparable, Sendable {
 
     var word: String { ["critical", "warning", "maintenance", "passing"][rawValue] }
 
-    /// Of something that has checks of both kinds. What is in maintenance is expected to fail.
+    /// The worse of two healths. Maintenance overrides both, since failures are expected during it.
     func joined(with other: Health) -> Health {
         self == .maintenance || other == .maintenance ? .maintenance : min(self, other)
     }
@@ -52,7 +52,7 @@ struct HealthCounts {
 
     var worst: Health { Health.allCases.first { self[$0] > 0 } ?? .passing }
 
-    /// Of a service's instances: some fail, and none is available.
+    /// Whether some of a service's instances are critical and none is available.
     var isDown: Bool { self[.critical] > 0 && self[.passing] + self[.warning] == 0 }
 
     /// Sorts by the share that is available, and then by the share that passes; the lowest first.
@@ -78,7 +78,8 @@ struct HealthCounts {
 
 /// The nodes and instances that have a check which is not passing.
 struct FailingChecks {
-    /// By node and by the service's ID, both in lower case; the empty ID is the node itself.
+    /// The combined health by node and by the service's ID, both in lower case; the empty ID is the
+    /// node itself.
     private var nodes: [ByteString: [ByteString: Health]] = [:]
     /// The checks themselves, by the same keys.
     private var outlines: [ByteString: [ByteString: [CheckOutline]]] = [:]
@@ -97,12 +98,12 @@ struct FailingChecks {
         outlines = checks
     }
 
-    /// In the order of their positions.
+    /// All failing checks, ordered by position.
     var all: [CheckOutline] {
         outlines.values.flatMap { $0.values.joined() }.sorted { $0.position < $1.position }
     }
 
-    /// Its own and its node's.
+    /// The failing checks of an instance and of its node.
     func checks(of instance: InstanceOutline) -> [CheckOutline] {
         guard let failing = outlines[instance.node.lowercased] else { return [] }
         return (failing[""] ?? []) + (failing[instance.id.lowercased] ?? [])

@@ -167,7 +167,8 @@ final class PageEvaluation {
         return [node.definition]
     }
 
-    /// Those that the search finds by address or metadata: the node in lower case, and the ID.
+    /// The instances that the search finds by address or metadata, each as its node in lower case
+    /// and its ID.
     private func instancesWithDetails(in view: borrowing StateView) throws(StateError)
         -> Set<[ByteString]>
     {

@@ -12,12 +12,13 @@ import StateMachine
 /// snapshot, not those at the time of the change or the request.
 struct ChangeAccess {
     let selection: ChangeSelection
-    /// As sent; "": the server's default, which may change. Nil: ACLs are off.
+    /// The secret that the client sent; nil if ACLs are off. Empty means the server's default
+    /// token, which may change.
     private let secret: ByteString?
-    /// As of the last `check`.
+    /// The token's rights as of the last `check`.
     private var rights = Rights.none
     private var accessor: ByteString?
-    /// Milliseconds since 1970.
+    /// When the token expires, in milliseconds since 1970.
     private(set) var expiresAt = Int64.max
     private var znodes: ZnodeClient?
     private let deleted: DeletedZnodes
@@ -223,8 +224,8 @@ struct ChangeAccess {
         }
     }
 
-    /// By the znodes that a walk from the selected one passes: a name is as secret as the list of
-    /// its parent's children.
+    /// The position through which a path's ancestors, from the selected znode down, hide its
+    /// changes. A name is as secret as the list of its parent's children.
     private mutating func hiddenThrough(
         above path: [UInt8],
         on loop: ConsulLoop
@@ -288,7 +289,8 @@ struct ChangeAccess {
         }
     }
 
-    /// True if the znode does not exist: its deletion must reach those who could read it.
+    /// Whether the znode's current access list lets the client read it. True if the znode does not
+    /// exist: its deletion must reach those who could read it.
     private func mayReadToday(_ path: [UInt8], on loop: ConsulLoop) throws(StateError) -> Bool {
         guard let znodes else { return false }
         return try loop.replica.read { view throws(StateError) in

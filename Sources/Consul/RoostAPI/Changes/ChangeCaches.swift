@@ -37,13 +37,14 @@ struct SliceCache {
     }
 
     private var small: Shelf
-    /// Those of one large entry, which a stream needs for many pieces. Small ones evict none.
+    /// The slices of single large entries, which a stream needs for many pieces. They are kept
+    /// apart so that small slices cannot evict them.
     private var large: Shelf
     private let smallBytesMax: Int
     /// Places within large entries, so that a page does not read one from its beginning again.
     private var bookmarks = Deque<EntryBookmark>()
 
-    /// So that the search for one stays short.
+    /// The most slices on a shelf, so that searching it stays fast.
     private static let countMax = 64
     /// Enough for several of the largest entries.
     private static let bookmarksMax = 1_024

@@ -10,7 +10,7 @@ import LogCommands
 /// The parameters that streams and history have in common.
 struct ChangeSelection {
     let selector: ChangeSelector
-    /// False: values and instances are left out.
+    /// Whether events include values and instances.
     let showsValues: Bool
 
     private static let names = ["key", "prefix", "service", "znode"]
@@ -64,7 +64,7 @@ struct ChangeSelection {
 /// A request for /v1/roost/changes.
 struct StreamRequest {
     let selection: ChangeSelection
-    /// Nil: from now.
+    /// The position after which the stream starts; nil to start with the next change.
     let after: StreamPosition?
 
     init(_ request: Request, on loop: ConsulLoop) throws(Response) {
@@ -88,7 +88,7 @@ struct HistoryRequest {
     let countMax: Int
     /// An entry's changes beyond so many are only counted; nil: all are listed.
     let perEntry: Int?
-    /// Only changes before it are wanted; nil: the newest.
+    /// The position before which changes are wanted; nil to start with the newest.
     let before: StreamPosition?
 
     init(_ request: Request, on loop: ConsulLoop) throws(Response) {
@@ -116,7 +116,7 @@ struct AuthorFilter {
     let token: UUIDValue?
     let session: SessionID?
 
-    /// Nil if none is given.
+    /// Returns nil if the parameters name no author.
     init?(_ parameters: QueryParameters) throws(Response) {
         func value<Value>(_ name: String, _ form: String, _ parse: (ByteString) -> Value?)
             throws(Response) -> Value?

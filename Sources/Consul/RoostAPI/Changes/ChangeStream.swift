@@ -14,15 +14,15 @@ import Replica
 final class ChangeStream: Hashable, StreamSource {
     /// What a stream waits for after a step.
     enum Next {
-        /// Its next step.
+        /// The stream waits for a turn to take its next step.
         case turn
-        /// Its socket, or a change.
+        /// The stream waits for its socket or for a change.
         case event
         /// History that is being fetched from peers.
         case history
     }
 
-    /// Nil before it opens, and after its end.
+    /// The response that events are written to; nil before the stream opens and after it ends.
     private(set) var output: ResponseStream?
     /// The loop keeps them, and `output` keeps the loop.
     private unowned let streams: ChangeStreams
@@ -35,7 +35,7 @@ final class ChangeStream: Hashable, StreamSource {
     private var rest: ByteBuffer?
     /// Why it is to end at its next step.
     private var stop: StreamEnd?
-    /// Monotonic milliseconds.
+    /// When the stream last sent something, in monotonic milliseconds.
     private var sentAt: Int64 = 0
     private var isWriting = false
     private var isIdle = false
@@ -75,7 +75,7 @@ final class ChangeStream: Hashable, StreamSource {
         var head = ResponseHead(content: .eventStream)
         head.metadata = ResponseMetadata(index: position.completeIndex)
         head.metadata?.tellsLeader = false
-        // The second keeps nginx from holding events back.
+        // X-Accel-Buffering keeps nginx from holding events back.
         head.fields = [
             HeaderField("Cache-Control", "no-store"), HeaderField("X-Accel-Buffering", "no"),
         ]
@@ -305,9 +305,9 @@ final class ChangeStream: Hashable, StreamSource {
 
 /// Counters of one event loop's streams, since the start.
 package struct ChangeCounts: Sendable {
-    /// Open now.
+    /// The number of streams that are open now.
     package var streams = 0
-    /// Changes sent.
+    /// The number of changes sent.
     package var events: UInt64 = 0
     /// Streams that were refused or ended because their changes were not kept.
     package var tooOld: UInt64 = 0

@@ -50,10 +50,10 @@ final class ChangeStreams {
     private(set) var searchCount = 0
     private var all: Set<ChangeStream> = []
     private var groups: [Group.Key: Group] = [:]
-    /// Those that have not asked for a turn yet.
+    /// The groups that have not asked for a turn yet.
     private var newGroups: [Group] = []
     private let feedLane = Lane(share: .server)
-    /// Those that wait for history from peers.
+    /// The readers that wait for history from peers.
     private var waiting: [Reader] = []
     private var isStartDue = false
     /// Whether the loop gets the batches' records, and sweeps.
@@ -61,7 +61,7 @@ final class ChangeStreams {
     /// The state's index of tokens, policies and roles at the last sweep.
     private var aclIndex: UInt64 = 0
     private let authentication: CurrentAuthenticationRules
-    /// Of `authentication` at the last sweep.
+    /// The generation of `authentication` at the last sweep.
     private var rulesGeneration = 0
     /// When a sweep last found this server in touch with a leader; monotonic milliseconds.
     private var ledAt: Int64 = 0

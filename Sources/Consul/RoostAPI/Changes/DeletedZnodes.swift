@@ -11,7 +11,7 @@ import LogCommands
 final class DeletedZnodes {
     enum Progress {
         case covered
-        /// It has read a slice; ask again.
+        /// One more slice of history was read; call again.
         case extended
         /// History is being fetched from peers.
         case fetching
@@ -21,15 +21,15 @@ final class DeletedZnodes {
     /// The newest deletion at a path under one list.
     struct Deletion {
         let place: StreamPosition
-        /// In `lists`; nil: it is forgotten, and admits nobody.
+        /// The access list's position in `lists`. Nil means a forgotten list, which admits nobody.
         var list: Int?
     }
 
-    /// By `ACLCodec`.
+    /// The distinct access lists, encoded by `ACLCodec`.
     private(set) var lists: [[UInt8]] = []
     /// The place of each in `lists`; nil for one that everybody may read by.
     private var numbers: [[UInt8]: Int?] = [:]
-    /// By the path's hash, newest first. A collision would only hide more.
+    /// The deletions by the path's hash, newest first. A collision would only hide more.
     private var deletions: [Int: [Deletion]] = [:]
     /// The records of entries whose changes of znodes were not kept, by index.
     private var lost: [UInt64: [UInt8]] = [:]
@@ -37,11 +37,12 @@ final class DeletedZnodes {
     private var bytes = 0
     private var idleSweeps = 0
 
-    /// It reaches no further back at this size, and begins anew when newer entries have doubled it.
+    /// At this size the table stops extending into the past. It is cleared when newer entries have
+    /// doubled it.
     private static let bytesMax = 32 << 20
-    /// Of a slot and its allocations.
+    /// The estimated memory of a table slot and its allocations.
     private static let overheadBytes = 112
-    /// Each lost entry is compared with each change, so it counts as much.
+    /// The size charged for a lost entry. It is high because each is compared with every change.
     private static let lostEntryBytes = bytesMax / 64
     private static let listsPerPathMax = 64
     private static let idleSweepsMax = 30
@@ -65,7 +66,7 @@ final class DeletedZnodes {
 
     // MARK: The range
 
-    /// Has `append` collect from this entry on, unless it does already.
+    /// Makes `append` collect the deletions after this entry, unless it is collecting already.
     func begin(after index: UInt64) {
         range = range ?? (index, index)
         idleSweeps = 0
@@ -158,7 +159,7 @@ final class DeletedZnodes {
         deletions[path.hashValue] = known
     }
 
-    /// Nil if everybody may read by the list.
+    /// The list's position in `lists`, to which a new one is added; nil if it lets everybody read.
     private func number(
         of encoded: [UInt8],
         in change: borrowing ChangeView

@@ -41,7 +41,7 @@ final class HistorySearch {
     private let applied: UInt64
     /// The index of the last restore.
     private let restored: UInt64
-    /// Monotonic milliseconds.
+    /// When the search returns what it has found so far, in monotonic milliseconds.
     private let deadline: Int64
 
     init(_ request: HistoryRequest, _ access: ChangeAccess, on loop: ConsulLoop) throws(StateError)

@@ -16,7 +16,7 @@ struct OmittedChanges {
 
     private static let slash = UInt8(ascii: "/")
 
-    /// None so far, of the entry of this change.
+    /// Starts with no omitted changes, for the entry that `event` belongs to.
     init(besides event: ChangeEvent) {
         (index, author, time) = (event.index, event.author, event.timeMilliseconds)
     }

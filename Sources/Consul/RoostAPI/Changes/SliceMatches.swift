@@ -131,7 +131,7 @@ struct SliceMatches {
         return false
     }
 
-    /// Nil if the client may not see it.
+    /// Decodes a matched change; returns nil if the client may not see it.
     func event(
         of match: Match,
         isVisible: (borrowing ChangeView) throws(RecordError) -> Bool

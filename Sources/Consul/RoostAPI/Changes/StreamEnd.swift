@@ -24,7 +24,7 @@ enum StreamEnd: Error {
         }
     }
 
-    /// For a client that has got no head yet.
+    /// The error response for a stream that ends before its head was sent.
     var response: Response {
         switch self {
         case .unavailable: .text(500, message)

@@ -8,12 +8,13 @@ final class StreamTopic {
     var lastMatch: UInt64 = 0
     /// The entry in which `LiveFeed` has last found it.
     var foundIn: UInt64 = 0
-    /// Within that entry: the place before its first match, if the entry is large, and its last.
+    /// Within `foundIn`: the place before the first match, if the entry is large, and the last
+    /// match.
     var firstFound: EntryBookmark?
     var lastFound: UInt32 = 0
     /// The newest large entry that may concern it, and where.
     var largeMatch: (index: UInt64, extent: MatchExtent)?
-    /// Those that have read up to `lastMatch`.
+    /// The streams that have read up to `lastMatch`.
     var idle: Set<ChangeStream> = []
 }
 

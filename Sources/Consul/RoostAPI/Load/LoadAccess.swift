@@ -12,7 +12,7 @@ import StateMachine
 /// Which names of a `LoadReport` a client may see, in the open snapshot.
 struct LoadAccess {
     private let keys: VisibleKeys
-    /// Nil: ZooKeeper's ports would not serve it.
+    /// The client's access to znodes; nil if ZooKeeper's ports would not serve it.
     private var znodes: ZnodeClient?
 
     /// - Throws: the response to a client that may not ask, or not about this path. The load of a
@@ -67,7 +67,8 @@ struct LoadAccess {
         }
     }
 
-    /// With the default policy, which counts for keys and services, but not for the route.
+    /// Resolves the request's token, which needs `operator` read by an explicit rule. The returned
+    /// rights include the default policy, which does count for keys and services.
     private static func token(of request: Request, on loop: ConsulLoop) throws(Response)
         -> Authorizer?
     {

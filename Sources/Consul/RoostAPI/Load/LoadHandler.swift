@@ -13,7 +13,7 @@ package typealias LoadReporting =
         _ respond: @escaping @Sendable (LoadReport?) -> Void
     ) -> Void
 
-/// GET /v1/roost/load.
+/// Serves GET /v1/roost/load.
 struct LoadHandler {
     let settings: ZnodeSettings
     let collect: LoadReporting
@@ -50,7 +50,7 @@ struct LoadHandler {
         }
     }
 
-    /// By the rights of now, since the servers may have taken seconds.
+    /// Builds the response. Rights are checked again, since collecting the report may take seconds.
     private func response(
         _ report: LoadReport,
         to request: Request,

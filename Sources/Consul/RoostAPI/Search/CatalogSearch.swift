@@ -13,7 +13,7 @@ struct CatalogSearch: PageQuery {
     let turn: SearchTurn
 
     private struct Found {
-        /// Its names, each with the member that shows it.
+        /// The result's names, each with the JSON member that shows it.
         let names: [(member: String, name: ByteString)]
         let match: CatalogText
     }
@@ -39,7 +39,7 @@ struct CatalogSearch: PageQuery {
         return QueryResult(response: turn.finish(&page, at: nil), index: 0)
     }
 
-    /// By position.
+    /// The matches that the client may read, keyed by position.
     private func matches(_ rights: RowRights, in view: borrowing StateView) throws(StateError)
         -> [ByteString: Found]
     {

@@ -11,7 +11,7 @@ import JSON
 /// ```
 /// A position is made only of names that the client may see.
 struct SearchTurn: Hashable, Sendable {
-    /// In the order in which they are searched.
+    /// The kinds of objects, in the order in which they are searched.
     enum Kind: UInt8, CaseIterable, Sendable {
         case service, node, instance, key, znode
 
@@ -20,7 +20,7 @@ struct SearchTurn: Hashable, Sendable {
 
     let text: SearchText
     let kind: Kind
-    /// Empty for the first turn of a kind.
+    /// Where the search resumes; empty for the first turn of a kind.
     let position: [UInt8]
     let range: PageRange
     /// The kind that follows when this one is finished.

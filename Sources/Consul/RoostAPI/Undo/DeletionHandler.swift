@@ -32,7 +32,7 @@ struct DeletionHandler: Sendable {
 
     private struct Planned: Sendable {
         let plan: DeletionPlan
-        /// Nil: nothing is to be deleted.
+        /// The encoded command; nil if there is nothing to delete.
         let payload: [UInt8]?
     }
 

@@ -9,14 +9,14 @@ import ZnodeAccess
 
 /// The keys or znodes that a deletion removes, in one snapshot.
 struct DeletionPlan: Sendable {
-    /// Of the snapshot.
+    /// The index of the snapshot that the plan was made from.
     let index: UInt64
-    /// In the order in which a recursive deletion removes them.
+    /// The keys or znodes, in the order in which a recursive deletion removes them.
     private(set) var items: [(name: ByteString, modifyIndex: UInt64)] = []
     private(set) var valueBytes = 0
-    /// False: there are more than one entry can name.
+    /// Whether `items` has them all. It does not if there are more than one entry can name.
     private(set) var isComplete = true
-    /// Those that an undo leaves out.
+    /// How many of the items an undo would leave out.
     private(set) var skipCount = 0
     /// Why it could not be undone.
     private(set) var obstacle: String?
@@ -74,7 +74,7 @@ struct DeletionPlan: Sendable {
         forecast.delete(znode, at: path, accessList: try view.encodedList(znode.acl))
     }
 
-    /// Level by level. The client must be allowed to read each.
+    /// Lists the subtree breadth first. The client must be allowed to read each znode.
     private mutating func paths(
         from root: ByteString,
         descends: Bool,

@@ -15,7 +15,7 @@ import ZnodeAccess
 /// authorized selection, today's access lists decide what is compared with it, and what it writes
 /// must keep to the limits of ordinary writes.
 struct ExcerptVersions {
-    /// These three are as in `PastVersions`.
+    /// These three properties mean the same as in `PastVersions`.
     private(set) var target: UInt64 = 0
     private(set) var byName: [ByteString: PastVersion] = [:]
     private(set) var outerSequences: [ByteString: Int32] = [:]
@@ -27,7 +27,7 @@ struct ExcerptVersions {
 
     /// The index for what has happened at an unknown time before any preview.
     private static let longAgo: UInt64 = 0
-    /// About what a decoded entry of an access list takes besides its text.
+    /// The estimated memory of a decoded entry of an access list, besides its text.
     private static let bytesPerListEntry = 128
 
     init(
@@ -135,7 +135,7 @@ struct ExcerptVersions {
                 if past.sequence > stat.nextSequence {
                     try raiseCounter(of: name, to: past.sequence, under: znode.acl, in: view)
                 } else if past.deletedAt == nil {
-                    // It has given out no number twice.
+                    // The present counter is high enough, so no number was used twice.
                     byName[name]?.sequence = 0
                 }
             }

@@ -8,15 +8,15 @@ import StateMachine
 
 /// What a key or znode was at the moment to which a reversal returns.
 struct PastVersion {
-    /// Its ModifyIndex or mzxid; nil: it did not exist.
+    /// The version's ModifyIndex or mzxid; nil if the key or znode did not exist.
     var index: UInt64?
-    /// Nil while it is still to be looked up.
+    /// The version's value; nil while it is still to be looked up.
     var content: PreviousValue?
-    /// Only the znode's access list has changed since, by records that lack its data.
+    /// Whether only the znode's access list has changed since, by records that lack its data.
     var isDataUnchanged = false
     /// A session held the key, or owned the znode.
     var isOfSession = false
-    /// The last change since.
+    /// The index of the last change after this version.
     var changedAt: UInt64
     /// When this version's key or znode was deleted. What has its name after that is another one.
     var deletedAt: UInt64?
@@ -27,11 +27,11 @@ struct PastVersion {
     /// The highest counters of the znodes that have been deleted at the path since.
     var version: Int32 = 0
     var sequence: Int32 = 0
-    /// Of a znode; nil while it is not known.
+    /// A znode's past access list; nil while it is not known.
     var accessList: [ACLEntry]?
     /// The last deletion of a child, which may have made it deletable.
     var childDeletedAt: UInt64 = 0
-    /// Its CreateIndex or czxid, if it comes from a backup.
+    /// The CreateIndex or czxid, if the version comes from a backup.
     var createIndex: UInt64?
 }
 
@@ -44,7 +44,7 @@ struct PastVersions {
     /// The index of the state to which the reversal returns.
     private(set) var target: UInt64 = 0
     private(set) var byName: [ByteString: PastVersion] = [:]
-    /// As `PastVersion.sequence`, of the parents that are outside the scope.
+    /// The counterpart of `PastVersion.sequence` for the parents that are outside the scope.
     private(set) var outerSequences: [ByteString: Int32] = [:]
     /// Whether the changes that it takes back only replaced access lists. No data is read for that.
     private(set) var isOfLists = false
@@ -163,7 +163,8 @@ struct PastVersions {
         try refuseChanges(after: index, in: view)
     }
 
-    /// By the lists that the znodes and those above them have now, before any name is told.
+    /// Throws unless the current access lists let the client read the znodes and their ancestors.
+    /// Call it before any name is revealed.
     private func requireReadingToday(
         in view: borrowing StateView,
         where counts: (ByteString) -> Bool
@@ -300,7 +301,7 @@ struct PastVersions {
         return past
     }
 
-    /// About what the table takes for a name, and later the plan.
+    /// The estimated memory for each name in this table, and later in the plan.
     static let bytesPerName = 256
 
     private mutating func hold(bytes: Int) throws(Response) {
@@ -349,7 +350,8 @@ struct PastVersions {
         )
     }
 
-    /// Below level 8 the record of a new list lacks the old one, which any earlier change has.
+    /// Finds the unknown access lists in earlier history. Below level 8 the record of a new list
+    /// lacks the old one, which any earlier change has.
     private mutating func lookUpLists(in view: borrowing StateView) throws {
         let unknown = Set(byName.filter { $1.index != nil && $1.accessList == nil }.keys)
         if unknown.isEmpty { return }

@@ -11,12 +11,12 @@ struct ReversalCommand: Sendable {
     /// What an operation is for.
     struct Target {
         let name: ByteString
-        /// Nil: it only serves other operations.
+        /// The change to report; nil for an operation that only supports others.
         var action: ChangeAction?
     }
 
     private(set) var payload: [UInt8] = []
-    /// In the order of the operations.
+    /// The target of each operation, in the operations' order.
     private(set) var targets: [Target] = []
 
     init(_ plan: ReversalPlan, rights: ReversalRights, policy: WritePolicy) throws(Response) {
@@ -112,7 +112,7 @@ private struct ZnodeSteps {
         return .reversal(.restore(creation(for: step), replacing: stamp, tolerating: tolerance))
     }
 
-    /// One that fails unless the znode is as it was planned.
+    /// An operation that fails unless the znode is still as the plan saw it.
     private func strictOperation(for step: ReversalPlan.Step) -> MultiOperation {
         let (path, data) = (step.name, step.past.content?.value)
         var conditions = WriteConditions(modifyIndex: step.present?.modifyIndex)
@@ -143,7 +143,7 @@ private struct ZnodeSteps {
 }
 
 extension Response {
-    /// Of a planned transaction or multi; nil if it was applied.
+    /// The error response for a planned transaction or multi; nil if it was applied.
     /// - Parameter name: of the operation at a place.
     static func refusal(in outcome: Outcome, name: (Int) -> ByteString) -> Response? {
         let raced =

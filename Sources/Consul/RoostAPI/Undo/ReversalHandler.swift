@@ -22,9 +22,9 @@ struct ReversalHandler: Sendable {
 
     private struct Planned: Sendable {
         let report: ReversalReport
-        /// Of the snapshot.
+        /// The index of the snapshot that the plan was made from.
         let index: UInt64
-        /// Nil: there is nothing to change.
+        /// The command to propose; nil if there is nothing to change.
         let command: ReversalCommand?
     }
 
@@ -56,7 +56,7 @@ struct ReversalHandler: Sendable {
             if wanted.hasExcerpt {
                 try ExcerptVersions.requireWritable(plan, limits: limits, policy: settings.writes)
             }
-            // Also for a preview, which so tells if it is too large.
+            // A preview builds the command too, to find out whether it would be too large.
             let command =
                 plan.steps.isEmpty
                 ? nil : try ReversalCommand(plan, rights: rights, policy: settings.writes)

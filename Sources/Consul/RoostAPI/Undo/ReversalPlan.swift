@@ -11,7 +11,7 @@ struct ReversalPlan {
         let name: ByteString
         var past: PastVersion
         let present: Present?
-        /// Empty unless both versions exist.
+        /// How the past and present versions differ; empty unless both exist.
         var aspects: Aspects = []
         var hasReusableNumber = false
 
@@ -32,12 +32,12 @@ struct ReversalPlan {
         }
     }
 
-    /// In what a key or znode differs from its past.
+    /// The ways in which a key or znode can differ from its past version.
     struct Aspects: OptionSet {
         let rawValue: UInt8
 
         static let content = Aspects(rawValue: 1)
-        /// Of a key: whether it is locked.
+        /// A znode's kind, or whether a key is locked.
         static let kind = Aspects(rawValue: 2)
         static let list = Aspects(rawValue: 4)
         static let sequence = Aspects(rawValue: 8)
@@ -62,7 +62,7 @@ struct ReversalPlan {
     let versions: PastVersions
     let request: ReversalRequest
     let level: ClusterLevel
-    /// By name, so parents come before their children.
+    /// The steps, sorted by name, so parents come before their children.
     private(set) var steps: [Step] = []
     private(set) var skips: [Skip] = []
     private var conflicts: [ByteString] = []
@@ -74,7 +74,7 @@ struct ReversalPlan {
     var kind: ChangeKind { versions.kind }
     private var previewIndex: UInt64 { request.previewIndex ?? .max }
 
-    /// In the steps of a `StepBudget`, for sorting, comparing and encoding.
+    /// The `StepBudget` steps charged for sorting, comparing and encoding one name.
     static let stepsPerName = 2_000
 
     init(_ versions: PastVersions, for request: ReversalRequest, in view: borrowing StateView)
@@ -163,7 +163,7 @@ struct ReversalPlan {
         )
     }
 
-    /// Nil if there is none.
+    /// The step that restores the past version; nil if the present one does not differ.
     private func difference(
         of name: ByteString,
         from past: PastVersion,
@@ -277,8 +277,8 @@ struct ReversalPlan {
             }
     }
 
-    /// To set a list back takes ADMIN and level 8. Without them the rest is restored, unless data
-    /// that not everybody could read would come under another list.
+    /// Restoring an access list needs ADMIN and level 8. Without them the rest is restored, unless
+    /// data that not everybody could read would come under another list.
     private mutating func keepUnwritableLists(in view: borrowing StateView) throws {
         for (place, step) in steps.enumerated() where step.aspects.contains(.list) {
             guard let user = versions.user, let acl = step.present?.acl else { continue }

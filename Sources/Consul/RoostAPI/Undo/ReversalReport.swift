@@ -37,7 +37,8 @@ struct ReversalReport: Sendable {
         }
     }
 
-    /// Of an entry that was applied. Its steps that gave way to other clients are left out.
+    /// The response after the entry was applied. Steps that yielded to other clients' writes are
+    /// not reported as changes.
     func response(to outcome: Outcome, of targets: [ReversalCommand.Target], index: UInt64)
         -> Response
     {

@@ -23,7 +23,8 @@ struct ReversalRights: Sendable {
         /// Whether only access lists are read and written, and no data.
         var isForLists = false
 
-        /// As for getData, or for getACL.
+        /// The permissions that allow reading: those of getACL for access lists, else that of
+        /// getData.
         var reading: Permissions { isForLists ? [.read, .admin] : .read }
 
         var denial: Response {
@@ -47,7 +48,7 @@ struct ReversalRights: Sendable {
 
     static let ofZnodes = AccessRight(.operator, .write)
 
-    /// Nil: ACLs are off.
+    /// The token's rights; nil if ACLs are off.
     private let rights: Rights?
     private let accessor: ByteString?
     private let secret: ByteString

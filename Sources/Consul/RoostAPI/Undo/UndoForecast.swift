@@ -11,7 +11,7 @@ import StateMachine
 /// It gives the changes to a `RecordWriter`, as applying the deletion would, and so meets the same
 /// limits. It assumes the worst case, a new segment of history, where each old value takes room.
 struct UndoForecast {
-    /// Those that an undo leaves out.
+    /// How many of the keys or znodes an undo would leave out.
     private(set) var skipCount = 0
     private var reasonToSkip: String?
     private var count = 0
@@ -21,7 +21,7 @@ struct UndoForecast {
     /// Whether some values are only in earlier records.
     private var needsEarlier = false
     private var nameBytes = 0
-    /// Of the undo's entry.
+    /// The estimated size of the undo's entry.
     private var entryBytes = 0
     /// The history has the values that were written after this index.
     private let recordedAfter: UInt64

@@ -16,7 +16,7 @@ package struct ZnodeSettings: Sendable {
     /// Whether one of them is open.
     package var hasPort = true
     package var writes = WritePolicy()
-    /// Counts only for the undo of a setACL.
+    /// The superuser's digest, which counts only for the undo of a setACL.
     package var superDigest: String?
 
     package init() {}
@@ -103,7 +103,8 @@ struct ZnodeClient {
         return isManagement || authentication.isAdmitted
     }
 
-    /// For a route that also serves what the default policy may grant: `operator` read, by a rule.
+    /// Requires `operator` read by an explicit rule, on a route whose other requests the default
+    /// policy may grant.
     static func requirement(of request: Request) -> Requirement {
         let right = AccessRight(.operator, .read)
         guard let authorizer = request.authorizer, authorizer.rights.decision(on: right).rule == nil

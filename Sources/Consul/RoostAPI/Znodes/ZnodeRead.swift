@@ -11,7 +11,7 @@ import ZnodeAccess
 struct ZnodeRead {
     private let path: ByteString
     private let consistency: Consistency
-    /// Of the children's names.
+    /// Only children whose names have this prefix are listed.
     private let prefix: [UInt8]
     private let range: PageRange
     private let values: InlineValues
@@ -90,7 +90,7 @@ struct ZnodeRead {
 }
 
 extension Request {
-    /// As `read`, for a client that ZooKeeper's ports would serve.
+    /// Reads as `read` does, but refuses a client that ZooKeeper's ports would not serve.
     func readZnodes(
         _ consistency: Consistency,
         settings: ZnodeSettings,

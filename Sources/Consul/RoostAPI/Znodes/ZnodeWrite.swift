@@ -14,9 +14,9 @@ import ZnodeAccess
 /// PUT /v1/roost/znode/acl is its setACL.
 struct ZnodeWrite {
     private let path: ByteString
-    /// Nil is ZooKeeper's null.
+    /// The znode's data; nil is ZooKeeper's null.
     private var data: [UInt8]? = []
-    /// Nil: the request names none.
+    /// The access list in the request, if it has one.
     private(set) var acl: [ACLEntry]?
     private var kind = CreateRequest.plain
     private let isSequential: Bool
@@ -79,7 +79,7 @@ struct ZnodeWrite {
 
     // MARK: Proposing
 
-    /// Of a creation whose parents other clients keep creating or deleting.
+    /// The most attempts at a creation whose parents other clients keep creating or deleting.
     private static let attemptsMax = 32
 
     func action(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
@@ -200,7 +200,8 @@ struct ZnodeWrite {
         return .command(.setData(operation, client.identities))
     }
 
-    /// With missing parents it is a multi, so that a refusal leaves none of them behind.
+    /// Plans a creation. Missing parents are created in the same multi, so that a refusal leaves
+    /// none of them behind.
     private func creation(
         by client: ZnodeClient,
         limits: ConsulLimits,
