@@ -13,7 +13,7 @@ package enum AgentEffect {
     case run([LocalCheck], ending: [ByteString])
     /// Replaces the timer; monotonic.
     case wake(at: Int64)
-    /// Nil: the change has succeeded.
+    /// Responds to a client's change. The failure is nil if the change has succeeded.
     case reply(ReplyID, ChangeFailure?)
     /// The records of /v1/catalog/service/consul.
     case learnServers([JSONValue])
@@ -36,14 +36,14 @@ package struct CatalogRequest: Equatable, Sendable {
         case plain
         /// The response is an array, of which only the length is wanted.
         case counted
-        /// Never waits behind others.
+        /// The request never waits behind others.
         case urgent
     }
 
     package var method: String
-    /// With its query; names in it are escaped.
+    /// The request's path and query, with names already escaped.
     package var target: String
-    /// "": none.
+    /// The token's secret; empty if none is sent.
     package var token: ByteString
     package var body: [UInt8] = []
     package var kind = Kind.plain

@@ -29,7 +29,7 @@ package enum AgentEvent {
 package struct Moment: Equatable, Sendable {
     /// Continues while the machine sleeps.
     package var monotonic: Int64
-    /// Since 1970.
+    /// The wall-clock time since 1970.
     package var wall: Int64
 
     package init(monotonic: Int64, wall: Int64) {
@@ -86,15 +86,15 @@ package struct ReplyID: Hashable, Sendable {
 
 /// What came of a `CatalogRequest`.
 package struct CatalogResponse: Equatable, Sendable {
-    /// Nil: no server responded, and the request may have been executed.
+    /// The HTTP status; nil if no server responded, although one may have executed the request.
     package var status: Int?
     /// X-Consul-Index; 0: none.
     package var index: UInt64 = 0
-    /// Without a status: the reason.
+    /// The response's body, or the reason for the failure if there is no status.
     package var body: [UInt8]
-    /// In place of the body of `CatalogRequest.Kind.counted`.
+    /// The length of the returned list, which replaces the body for `CatalogRequest.Kind.counted`.
     package var elementCount = 0
-    /// This machine's, on the connection.
+    /// This machine's address on the connection.
     package var localAddress: String?
 
     package init(status: Int?, body: [UInt8] = []) {
@@ -106,10 +106,10 @@ package struct CatalogResponse: Equatable, Sendable {
 
     var text: String { String(decoding: body.prefix(Self.textBytesMax), as: UTF8.self) }
 
-    /// For messages about a request that did not succeed.
+    /// The status and body, for messages about a request that did not succeed.
     var failureText: String { status.map { "HTTP \($0): \(text)" } ?? text }
 
-    /// Nil unless it is a success with JSON.
+    /// The parsed body; nil unless the status is 200 and the body is valid JSON.
     func json(_ limits: AgentStateLimits) -> JSONValue? {
         guard status == 200 else { return nil }
         return try? JSONParser.parse(body.rawSpan, depthMax: limits.http.jsonDepthMax)

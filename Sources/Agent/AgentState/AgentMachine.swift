@@ -21,17 +21,17 @@ package struct AgentMachine {
     let identity: MachineIdentity
     let limits: AgentStateLimits
     private var metadata: [Metadatum] = []
-    /// This machine's, towards the servers.
+    /// This machine's address on its connections to the servers.
     private var localAddress: String?
     var tokenStore = TokenStore()
     var files = FileQueue()
     var sync: CatalogSync
     var heartbeat = Heartbeat()
     var aliases = RemoteAliases()
-    /// In the order of their arrival.
+    /// The replies that clients wait for, in the order in which their requests arrived.
     var replies: [PendingReply] = []
     var phase = Phase.created
-    /// Of the event that is being handled.
+    /// The time of the event that is being handled.
     private(set) var now = Moment(monotonic: 0, wall: 0)
     private var requests: [RequestID: (purpose: Purpose, sentAt: Int64)] = [:]
     private var requestCount = 0
@@ -42,7 +42,7 @@ package struct AgentMachine {
         case created, running
         /// Waits for its last write, which would register the node again.
         case leaving
-        /// Has asked the servers to remove the node.
+        /// The agent has asked the servers to remove the node.
         case left
         case stopped
     }

@@ -3,7 +3,7 @@ package import Retries
 
 /// Limits and timings of an agent's state, with the values of Consul's agent where it has them.
 package struct AgentStateLimits: Sendable {
-    /// Of the HTTP API, which an agent and a server have in common.
+    /// The limits of the HTTP API, which an agent and a server have in common.
     package var http = ConsulLimits()
 
     // MARK: Checks

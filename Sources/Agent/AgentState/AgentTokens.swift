@@ -7,7 +7,8 @@ package struct AgentTokens: Equatable, Sendable {
     package enum Kind: Int, CaseIterable, Sendable {
         case fallback, agent, recovery, replication, registration, dns
 
-        /// In /v1/agent/token/ and in `acl-tokens.json`; today's name is first.
+        /// The token's names in /v1/agent/token/ and `acl-tokens.json`, with the current name
+        /// first.
         var names: [String] {
             switch self {
             case .fallback: ["default", "acl_token"]
@@ -34,13 +35,13 @@ package struct AgentTokens: Equatable, Sendable {
         self[.agent] = agent
     }
 
-    /// As it was set.
+    /// The secret that is set for a kind, without falling back to the default token.
     package subscript(kind: Kind) -> ByteString {
         get { secrets[kind.rawValue] }
         set { secrets[kind.rawValue] = Self.trimmed(newValue) }
     }
 
-    /// For clients that send none.
+    /// The token for clients that send none.
     package var fallback: ByteString {
         get { self[.fallback] }
         set { self[.fallback] = newValue }
@@ -57,16 +58,17 @@ package struct AgentTokens: Equatable, Sendable {
         set { self[.recovery] = newValue }
     }
 
-    /// For the agent's own requests.
+    /// The token for the agent's own requests.
     package var own: ByteString { orFallback(.agent) }
 
-    /// For DNS queries.
+    /// The token for DNS queries.
     package var dns: ByteString {
         get { orFallback(.dns) }
         set { self[.dns] = newValue }
     }
 
-    /// For an entry: its registrant's or a default, so that no program gets the agent's rights.
+    /// The token for writing a service or check: its registrant's or a default. It is never the
+    /// agent token, so that no program gets the agent's rights.
     func token(given: ByteString, isConfigured: Bool) -> ByteString {
         if !given.bytes.isEmpty { return given }
         return isConfigured ? orFallback(.registration) : fallback

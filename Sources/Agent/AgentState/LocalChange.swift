@@ -7,7 +7,7 @@ package enum LocalChange: Sendable {
     /// - Parameter replacesChecks: removes the service's checks that the body does not have.
     case registerService(ServiceBody, token: ByteString, replacesChecks: Bool)
     case registerCheck(CheckBody, token: ByteString)
-    /// It succeeds if there is none.
+    /// Removes a service. This succeeds even if there is no such service.
     case deregisterService(ByteString)
     case deregisterCheck(ByteString)
     /// A heartbeat of a TTL check.
@@ -26,7 +26,7 @@ package enum ChangeFailure: Error, Equatable, Sendable {
     case invalid(String)
     /// The catalog has refused a registration for good, which was then taken back.
     case refused(status: Int, text: String)
-    /// It has taken effect, but may not outlast the process.
+    /// The change has taken effect, but may be lost at a restart.
     case notStored(String)
 }
 

@@ -9,7 +9,7 @@ struct PendingReply {
     let since: Int64
     /// Writes that were made from this revision of the state on include the change.
     let revision: Int
-    /// By their paths.
+    /// The file writes that the reply waits for, by path.
     var files: [String: FileQueue.Need] = [:]
     /// What the catalog still lacks.
     var subjects: Set<CatalogWrite.Subject> = []

@@ -15,27 +15,27 @@ package import WebConsole
 package struct AgentConfiguration: Sendable {
     /// The node's name in the catalog, unique in the cluster.
     package var name: String
-    /// Nil: that of the data directory.
+    /// The configured node ID. If it is nil, the data directory's ID is used.
     package var nodeID: UUIDValue?
     package var dataDirectory: String
     /// Addresses of the HTTP port and of the DNS port, each a list with commas.
     package var bind = "127.0.0.1"
     package var dnsBind = "127.0.0.1"
-    /// 0: any free port; nil: off.
+    /// The HTTP port; 0 picks a free one, and nil disables it.
     package var httpPort: Int? = 8_500
     package var dnsPort: Int? = 8_600
-    /// Nil: off.
+    /// The HTTPS port; nil if it is disabled.
     package var https: SecurePort?
-    /// Nil: DNS is off.
+    /// The DNS settings; nil if DNS is disabled.
     package var dns: DNSSettings?
-    /// Those of `Setting.reloadedDNSRows`, to tell whether a reload changes `dns`.
+    /// The values of `Setting.reloadedDNSRows`, to tell whether a reload changes `dns`.
     var dnsValues: [String] = []
     /// Serves the HTTP API too.
     package var socket: UnixSocket?
     package var responseHeaders = ResponseHeaders.none
     /// The console, and which browsers are served.
     package var site = WebSite()
-    /// Nil: off.
+    /// The audit log; nil if auditing is off.
     package var audit: AuditLog?
     /// Networks from which requests may write; empty: all.
     package var writers: [IPNetwork] = []
@@ -49,7 +49,7 @@ package struct AgentConfiguration: Sendable {
     /// Whether `servers` are from Consul's `retry_join`, so that their peer ports are guesses.
     package var hasGossipAddresses = false
     package var serverPeerPort = ServerAddresses.peerPort
-    /// Only warned of: agents of 0.6.0 passed DNS queries to them.
+    /// The servers to which agents of 0.6.0 passed DNS queries. Setting them only causes a warning.
     package var dnsServers: [HostPort] = []
     /// The address of this machine in the catalog; "": the one that it has towards the servers.
     package var advertise = ""
@@ -58,13 +58,13 @@ package struct AgentConfiguration: Sendable {
     package var tokens = AgentTokens()
     /// Whether tokens that are set by the API outlast a reload and a restart.
     package var persistsTokens = false
-    /// Nil: the servers are asked without TLS.
+    /// The TLS settings for connections to servers; nil if those use no TLS.
     package var security: ServerSecurity?
     /// TLS and the cluster's key at the servers' peer ports; nil: neither.
     package var peerSecurity: PeerPortDialler?
     /// Whether what keyring commands change outlasts a restart.
     package var storesKeys = true
-    /// Nil unless health checks use the agent's certificates.
+    /// The TLS settings of health checks; nil unless they use the agent's certificates.
     package var checkTLS: ClientTLS?
     /// The process's variables; checks read their proxies and CAs there.
     package var environment: [String: String] = [:]
@@ -88,7 +88,7 @@ package struct AgentConfiguration: Sendable {
     /// The shortest time between two measurements of its coordinate; nil: it has none.
     package var coordinateMilliseconds: Int64?
     package var limits = AgentLimits()
-    /// Of one that was read again: why the reload fails, though the rest is taken up.
+    /// The error that a reload reports although it applies the rest of this configuration.
     package var reloadError: String?
 
     package struct Service: Sendable {
@@ -104,7 +104,7 @@ package struct AgentConfiguration: Sendable {
 
     package struct Check: Sendable {
         package var body: CheckBody
-        /// As for services.
+        /// The token that registers the check; see `Service.token`.
         package var token: ByteString
 
         package init(_ body: CheckBody, token: ByteString = "") {

@@ -8,9 +8,9 @@ import MetricTypes
 struct AgentCounts {
     /// Requests that a server answered.
     var passed: UInt64 = 0
-    /// Those of them that got an error of the server, as without a leader.
+    /// The requests that got a server error, for example because there was no leader.
     var serverErrors: UInt64 = 0
-    /// Those of them that a server refused for their rate.
+    /// The requests that a server's rate limit refused.
     var limited: UInt64 = 0
     /// Requests that no server answered.
     var failed: UInt64 = 0

@@ -4,10 +4,10 @@ import Retries
 
 /// Limits and timings of an agent, with the values of Consul's agent where it has them.
 package struct AgentLimits: Sendable {
-    /// Of its checks, its heartbeats and its entries in the catalog.
+    /// The limits of the agent's checks, heartbeats and catalog entries.
     package var state = AgentStateLimits()
 
-    /// Of the HTTP API, which an agent and a server have in common.
+    /// The limits of the HTTP API, which an agent and a server have in common.
     package var http: ConsulLimits {
         get { state.http }
         set { state.http = newValue }
@@ -15,9 +15,10 @@ package struct AgentLimits: Sendable {
 
     // MARK: Servers
 
-    /// For a connection, and again for the server's first word, before another server is asked.
+    /// The timeout for connecting, and again for the server's first bytes. After it, another server
+    /// is tried.
     package var connectMilliseconds: Int64 = 1_000
-    /// For that first word, if there is no other server.
+    /// The timeout for the server's first bytes if there is no other server.
     package var openingMilliseconds: Int64 = 15_000
     /// How often a server that speaks HTTP/1 is asked for HTTP/2.
     package var probeMilliseconds: Int64 = 60_000
@@ -109,7 +110,7 @@ package struct AgentLimits: Sendable {
 
     // MARK: Clients
 
-    /// In all, and from one address: the programs of a machine may well share one.
+    /// The most connections in total, and from one address, which a machine's programs often share.
     package var connectionsMax = 25_000
     package var connectionsPerAddressMax = 20_000
     /// Memory of the requests in work, likewise. It is less than a server with ample memory takes

@@ -43,14 +43,14 @@ final class AgentLoop {
     private var waitingCount = 0
     /// Reads of the catalog that wait for the node's registration; nil once they need not.
     private var heldReads: [() -> Void]?
-    /// Milliseconds since 1970.
+    /// When the agent started, in milliseconds since 1970.
     let began: Int64
     private var isStopped = false
     private(set) var isLeaving = false
     /// Requests to stop, to leave and to read the configuration again.
     let control: @Sendable (AgentControl) -> Void
     var counts = AgentCounts()
-    /// Of the ports that were bound.
+    /// The numbers of the ports that were bound.
     var httpPort: Int
     var httpsPort = -1
     /// Where the DNS port listens, HOST:PORT with commas; "": it is off.
@@ -217,7 +217,7 @@ final class AgentLoop {
     var tenure: NodeTenure { driver.machine.tenure }
     var node: NodeDefinition { driver.machine.node }
     var claim: String { driver.machine.claim }
-    /// Those in use; the API may have replaced the configuration's.
+    /// The tokens in use. The API may have replaced the configured ones.
     var tokens: AgentTokens { driver.machine.tokens }
 
     /// - Parameter done: called once, maybe before this returns.

@@ -11,12 +11,12 @@ struct AgentPorts: Sendable {
     private let logger: Logger
     private var ports: [BoundPort] = []
     private var socket: (any Channel)?
-    /// By what the log calls them.
+    /// The bound addresses, by the names that the log uses for them.
     private(set) var addresses: [String: String] = [:]
     /// -1: off.
     private(set) var httpPort = -1
     private(set) var httpsPort = -1
-    /// Of the HTTPS port.
+    /// The certificates and keys of the HTTPS port.
     private(set) var credentials: CredentialStore?
 
     private typealias Initializer = @Sendable (any Channel) throws -> Void

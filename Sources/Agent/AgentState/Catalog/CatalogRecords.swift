@@ -93,7 +93,7 @@ extension ServiceDefinition {
         }.sorted { $0.name < $1.name }
     }
 
-    /// With empty lists in place of nil: a response does not tell them apart.
+    /// The definition with empty lists in place of nil: a response does not tell them apart.
     var normalized: ServiceDefinition {
         var copy = self
         copy.tags = tags ?? []

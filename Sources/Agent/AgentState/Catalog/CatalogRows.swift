@@ -29,7 +29,8 @@ struct CatalogRows: Equatable {
         }
     }
 
-    /// At a start, such keys may be of an earlier configuration.
+    /// Whether the catalog's node has metadata that `own` lacks. After a start, that may be left
+    /// from an earlier configuration.
     func hasMetadata(beyond own: NodeDefinition) -> Bool {
         (node?.metadata ?? []).contains { !(own.metadata ?? []).contains($0) }
     }
@@ -78,7 +79,7 @@ extension LocalState {
         for id in earlier.checks where checks[id] == nil {
             guard let check = rows.checks[id] else { continue }
             left.checks.insert(id)
-            // It goes with its service.
+            // A check of a removed service is removed together with it.
             if removedServices[check.serviceID] != nil {
                 removedServices[check.serviceID]?.checks.insert(id)
             } else {
@@ -155,10 +156,10 @@ extension LocalCheck {
 
 /// A server, as an instance of the service "consul".
 package struct ServerRecord: Equatable {
-    /// Its ports are those of the servers in the configuration.
+    /// The server's host. Its ports are taken from the servers in the configuration.
     package let host: String
 
-    /// Nil if there is no address, or one of the server's own machine, where the agent would find
+    /// Fails if the address is missing, or is a loopback address, at which the agent would reach
     /// itself.
     package init?(_ json: JSONValue) {
         let service = json["ServiceAddress"]?.text?.text ?? ""

@@ -10,14 +10,14 @@ import Retries
 /// at a time.
 struct CatalogSync {
     enum Activity {
-        /// Before the first comparison, and after a failure. Nothing is written then: the first
-        /// response tells this machine's address, and later ones whether there is a server.
+        /// The state before the first comparison, and after a failure. Nothing is written then: the
+        /// first response tells this machine's address, and later ones whether there is a server.
         case paused
         case comparing
         /// Changes are written as they come.
         case ready
-        /// An entry that reached the catalog before its file would, after a crash, look like
-        /// another's.
+        /// The write waits for its files. After a crash, an entry that had reached the catalog
+        /// before the disk would look like another program's.
         case holding(CatalogWrite, batch: Int)
         case writing
 
@@ -57,9 +57,9 @@ struct CatalogSync {
     var listed: [ByteString: (registration: Int, status: CheckStatus)] = [:]
     /// The node is written even if a comparison finds no difference: that does not see all of it.
     var rewritesNode = false
-    /// False from a long wait for the servers until their next success.
+    /// Whether the servers respond promptly. A long wait clears it, and the next success sets it.
     var isResponsive = true
-    /// Until then, a write that was given up may still arrive.
+    /// The time until which an abandoned write may still reach the catalog.
     var doubtsUntil = Int64.min
     var countedAt: Int64?
     var ownedChangeCount = 0
@@ -82,7 +82,7 @@ extension AgentMachine {
         sync.isHurried = false
     }
 
-    /// For servers that may not know the node.
+    /// Writes the node again, for servers that may not know the node.
     mutating func registerAnew() {
         (state.isNodeInSync, sync.rewritesNode) = (false, true)
         compare()

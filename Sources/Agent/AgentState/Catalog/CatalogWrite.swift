@@ -29,18 +29,18 @@ struct CatalogWrite {
     var token: ByteString = ""
     /// Whether it is an entry of the configuration, which has a default token of its own.
     var isConfigured = false
-    /// That of the state when it was made.
+    /// The local state's revision when the write was made. Entries changed later stay out of sync.
     var revision = 0
     /// The checks that it contains.
     var checks: [ByteString] = []
-    /// Their statuses, in the same order.
+    /// The statuses of `checks`, in the same order.
     var statuses: [CheckStatus] = []
     /// Whether it is the part of a refused write that needs fewer rights.
     var isReduced = false
 
     var subjects: [Subject] { [subject] + checks.map { .check($0) } }
 
-    /// For the log.
+    /// The write's subject, as the log names it.
     var text: String {
         switch subject {
         case .node: "node"
@@ -105,7 +105,7 @@ extension LocalState {
         return reduced
     }
 
-    /// Nil if there are no checks.
+    /// A reduced write that carries only the failing checks; nil if there are none.
     func write(
         failing checks: [CheckDefinition],
         _ own: NodeDefinition,
@@ -220,7 +220,8 @@ extension LocalState {
 /// The body of /v1/catalog/register.
 struct RegistrationBody {
     var node: NodeDefinition
-    /// Otherwise the node is only written if the catalog lacks it.
+    /// Whether an existing node is overwritten. Otherwise the node is only written if the catalog
+    /// lacks it.
     var updatesNode = false
     var service: ServiceDefinition?
     var checks: [CheckDefinition] = []
@@ -286,7 +287,7 @@ extension JSONWriter {
         service(ServiceRecord(node: "", definition: definition, createIndex: 0, modifyIndex: 0))
     }
 
-    /// Without the tags, which its reader takes from the service.
+    /// Writes a check without its service's tags, which the reader takes from the service.
     mutating func entry(_ definition: CheckDefinition) {
         var record = CheckRecord(definition: definition, createIndex: 0, modifyIndex: 0)
         record.definition.serviceTags = nil

@@ -13,9 +13,9 @@ struct Heartbeat {
         case compare
     }
 
-    /// Nil while one is on its way, and after the leave.
+    /// When the next heartbeat is due; nil while one is in flight, and after the agent has left.
     var dueAt: Int64?
-    /// The last one.
+    /// The request of the last heartbeat.
     var request: RequestID?
     private var succeededAt: Int64?
     private var isUnknown = false
@@ -40,7 +40,7 @@ struct Heartbeat {
 }
 
 extension AgentMachine {
-    /// After a restart, most of the node's TTL may be over.
+    /// Sends a heartbeat without delay: after a restart, most of the node's TTL may be over.
     mutating func sendFirstHeartbeat() {
         if heartbeat.request == nil { sendHeartbeat() }
     }

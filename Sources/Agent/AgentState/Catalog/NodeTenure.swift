@@ -20,7 +20,7 @@ package struct NodeTenure {
         return .refused(reason: reason)
     }
 
-    /// Nil unless the response says that another machine has the name or the ID.
+    /// The error, with advice, if the response says that another machine has the name or the ID.
     static func conflict(in response: CatalogResponse) -> String? {
         // The state machine's own refusal is a 500, as in Consul.
         guard response.status == 409 || response.status == 500,

@@ -11,13 +11,14 @@ struct RemoteAliases {
 
     struct Watch {
         let node: ByteString
-        /// "": the node alone.
+        /// The aliased service; empty if only the node is aliased.
         let service: ByteString
-        /// The output quotes what is read, so it is the registrant's and never the agent's own.
+        /// The token of the check's registrant. It is never the agent's own, since the check's
+        /// output quotes what is read.
         let token: ByteString
         var requests: [Part: RequestID] = [:]
         var indexes: [Part: UInt64] = [:]
-        /// Nil until they are read.
+        /// The aliased node's checks; nil until they are read.
         var checks: [CheckDefinition]?
         var exists: Bool?
         /// Whether the service was last seen to exist without checks.
@@ -26,9 +27,9 @@ struct RemoteAliases {
         var retriesAt: Int64?
     }
 
-    /// By the check's ID.
+    /// The watches, by the ID of their alias check.
     var watches: [ByteString: Watch] = [:]
-    /// No watch has an earlier one.
+    /// A time at or before the earliest retry of any watch.
     var retriesAt: Int64?
 }
 
@@ -126,7 +127,8 @@ extension AgentMachine {
         guard let exists = isDecided ? hasOwn : watch.exists else { return }
         let isBare = exists && !hasOwn
         aliases.watches[id]?.isBare = isBare
-        // It looks so for a moment when a service comes or goes with its checks, and would pass.
+        // While a service comes or goes, it briefly seems to have no checks, and the alias would
+        // pass. So read it again first.
         if isBare, !watch.isBare {
             interrupt(alias: id)
             return read(alias: id)

@@ -78,7 +78,7 @@ package struct CheckTable {
 
     package func of(service id: ByteString) -> [LocalCheck] { entries.sorted(byService[id] ?? []) }
 
-    /// Those that decide a service's health: its own and the node's.
+    /// The checks that decide a service's health: its own and the node's.
     package func concerning(service id: ByteString) -> [LocalCheck] {
         entries.sorted((byService[id] ?? []).union(byService[""] ?? []))
     }
@@ -86,7 +86,7 @@ package struct CheckTable {
     /// Aliases that stand for something on another node.
     var remoteAliases: [LocalCheck] { entries.sorted(remoteAliasIDs) }
 
-    /// Those whose deadline has come.
+    /// The checks whose deadline has come.
     func due(at time: Int64) -> [LocalCheck] {
         entries.sorted(all.lazy.filter { $0.value.deadline ?? .max <= time }.map(\.key))
     }

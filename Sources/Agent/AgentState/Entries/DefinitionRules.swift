@@ -103,7 +103,7 @@ extension LocalState {
 }
 
 extension ServiceDefinition {
-    /// With their quotes and commas.
+    /// The size of the tags in JSON, with their quotes and commas.
     var tagBytes: Int { (tags ?? []).reduce(0) { $0 + $1.bytes.count + 3 } }
 }
 

@@ -8,11 +8,11 @@ package struct LocalService: LocalEntry, Equatable, Sendable {
     package var definition: ServiceDefinition
     /// The secret that its catalog entries are written with; "": the agent's default.
     package var token: ByteString = ""
-    /// From the configuration, and therefore not stored.
+    /// Whether the service comes from the configuration, in which case it is not stored.
     package var isConfigured = false
     /// Whether the catalog has it as it is.
     package var isInSync = false
-    /// That of the state at its last change.
+    /// The state's revision when this service last changed.
     var revision = 0
     /// The number of the client's request that defined it; 0: none of this process.
     var registration = 0
@@ -20,7 +20,7 @@ package struct LocalService: LocalEntry, Equatable, Sendable {
 
 /// A health check of this machine.
 package struct LocalCheck: LocalEntry, Equatable, Sendable {
-    /// Its status and output are the current ones.
+    /// The check's definition, with its current status and output.
     package var definition: CheckDefinition
     package var probe: CheckProbe
     package var token: ByteString = ""
@@ -39,14 +39,18 @@ package struct LocalCheck: LocalEntry, Equatable, Sendable {
 
 /// A service that the catalog may still have.
 struct ServiceRemoval {
-    /// Its registrant's; "": the agent's own.
+    /// The token that registered the service. If it is empty, the agent's own is used.
     var token: ByteString = ""
-    /// The catalog removes them with it.
+    /// The service's checks, which the catalog removes with it.
     var checks: Set<ByteString> = []
 }
 
 /// Services and checks that this machine's programs registered: what the catalog has to say of this
 /// node. Decides nothing about files, servers or timers; every change returns the files to write.
+///
+/// A changed entry is stamped with a new `revision`. A catalog write marks an entry as in sync only
+/// if the entry is not newer than the write, so a change made while a write is in flight is written
+/// afterwards and not lost.
 package struct LocalState {
     package let node: ByteString
     let limits: AgentStateLimits
@@ -59,7 +63,8 @@ package struct LocalState {
     var removedServices: [ByteString: ServiceRemoval] = [:]
     /// Checks that the catalog may still have, with the token to remove each.
     var removedChecks: [ByteString: ByteString] = [:]
-    /// Nil until the first comparison, if no earlier process has stored them.
+    /// The agent's catalog entries that have no file of their own. Nil until the first comparison,
+    /// if no earlier process has stored them.
     var owned: OwnedEntries? { didSet { isOwnedStored = false } }
     private var isOwnedStored = true
     /// Whether the catalog has the node itself, alive.
@@ -104,7 +109,7 @@ package struct LocalState {
         return redefinedChecks
     }
 
-    /// Sorted by ID.
+    /// All services, sorted by ID.
     package var sortedServices: [LocalService] { services.sorted(services.all.keys) }
 
     // MARK: Services
@@ -124,7 +129,7 @@ package struct LocalState {
             service.isInSync = old.isInSync && old.token == service.token
         }
         var changes: [FileChange] = []
-        // Only the configuration has its way against a namesake.
+        // Only a configured service displaces one whose ID the catalog or disk takes for the same.
         if service.isConfigured, let other = services.namesake(of: id) {
             changes += deregisterService(other, now: now)
         }
@@ -249,7 +254,7 @@ package struct LocalState {
             services[id] = service
         }
         var changes = stored.renames
-        // First, since stored checks may belong to them.
+        // Configured services come first, since stored checks may belong to them.
         for service in configuredServices { changes += register(service, now: now) }
         let configuredIDs = Set(configuredChecks.map(\.definition.id))
         for (id, check) in stored.checks.sorted(by: { $0.key < $1.key }) {
@@ -257,7 +262,7 @@ package struct LocalState {
                 // It would come back with the next service of that ID.
                 if !isIncomplete { changes += FileChange.removed(check: id) }
             } else if !configuredIDs.contains(id) {
-                // Its files are there as they are.
+                // The check was just read from its files, so they need no rewriting.
                 _ = register(check, now: now)
             }
         }

@@ -18,13 +18,13 @@ import LogCommands
 /// ```
 /// Consul names the files by a hash, Roost by the escaped ID.
 package struct FileChange: Equatable, Sendable {
-    /// In the order of writing. After a crash between two files, an entry is still named in one,
-    /// and no service lacks a check that it was registered with.
+    /// The kinds of files, in the order in which they are written. After a crash between two files,
+    /// an entry is still named in one, and no service lacks a check that it was registered with.
     enum Role: Comparable, Sendable { case top, removedService, memory, check, service }
 
     /// Relative to the data directory.
     package let path: String
-    /// Nil: the file is removed.
+    /// The file's new contents; nil to remove the file.
     package let contents: [UInt8]?
     /// Whether it must be synced. A check's heartbeats are written too often for that; they survive
     /// a crash of the agent, not of the machine.
@@ -76,7 +76,8 @@ package struct FileChange: Equatable, Sendable {
         self.init(.check, path: Self.path(check: check.definition.id), contents: json.bytes)
     }
 
-    /// Without it, Consul would run a client's script as one of its own files.
+    /// The `Source` of stored definitions. Without it, Consul would treat a client's script as one
+    /// from its own configuration, and run it.
     private static let source: ByteString = "remote"
 
     init(_ owned: OwnedEntries) {
@@ -113,7 +114,8 @@ package struct FileChange: Equatable, Sendable {
         FileChange(.check, path: path(check: check), contents: nil)
     }
 
-    /// It is synced, or the next check of this ID might take the status.
+    /// Removes a check's saved status durably, so that a later check with this ID cannot inherit
+    /// it.
     static func removed(memory id: ByteString) -> FileChange {
         FileChange(.memory, path: path(memoryFolder, id), contents: nil)
     }
@@ -153,7 +155,7 @@ struct CheckMemory: Equatable, Sendable {
     var id: ByteString
     var status: CheckStatus
     var output: ByteString
-    /// Until when a heartbeat counts; milliseconds since 1970.
+    /// When the saved status expires, in milliseconds since 1970.
     var expires: Int64
     /// The kernel's random ID of the boot.
     var boot: String

@@ -2,6 +2,8 @@ import Invariants
 
 /// The changes that the disk does not have yet. One batch is written at a time. Of those that wait,
 /// only the last for each file is kept, so a disk that hangs costs no more memory than the state.
+///
+/// A retry never overwrites a newer change: queuing a change for a path absorbs the failed one.
 struct FileQueue {
     /// What a client waits for.
     struct Need {
@@ -9,13 +11,13 @@ struct FileQueue {
         var isDurable: Bool
     }
 
-    /// These three by path.
+    /// The changes that are waiting, being written, and failed, each by path.
     private var queued: [String: FileChange] = [:]
     private var writing: [String: FileChange] = [:]
     private var failed: [String: FileChange] = [:]
     /// The number of the last batch that was handed out.
     private(set) var batch = 0
-    /// Nil: no batch is being written.
+    /// When the current batch began; nil if none is being written.
     private(set) var writingSince: Int64?
     /// The last batch that says which entries are the agent's; it may be the next one.
     private(set) var definitionBatch = 0
@@ -40,7 +42,8 @@ struct FileQueue {
         }
     }
 
-    /// Nil if the disk has the file as it should be. One that has failed is tried again.
+    /// The batch that will write the file; nil if the file is up to date. A failed write is queued
+    /// again.
     mutating func need(of path: String) -> Need? {
         if let change = failed.removeValue(forKey: path) { queued[path] = change }
         let isDurable = queued[path]?.isDurable == true || writing[path]?.isDurable == true
@@ -57,7 +60,8 @@ struct FileQueue {
         (failed, retriesAt) = ([:], nil)
     }
 
-    /// Nil if there is nothing to write, or the last batch is not finished.
+    /// Starts the next batch. Returns nil if there is nothing to write, or the last batch is not
+    /// finished.
     mutating func takeBatch(now: Int64) -> [FileChange]? {
         guard writingSince == nil, !queued.isEmpty else { return nil }
         precondition(writing.isEmpty, "one batch is written at a time")

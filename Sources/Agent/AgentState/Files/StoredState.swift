@@ -7,7 +7,7 @@ import LogCommands
 /// What an earlier process, of Roost or of Consul, stored in the data directory; see `FileChange`
 /// for the format.
 package struct StoredState: Sendable {
-    /// These three by ID.
+    /// These three tables are keyed by ID.
     var services: [ByteString: LocalService] = [:]
     var checks: [ByteString: LocalCheck] = [:]
     var memories: [ByteString: CheckMemory] = [:]
@@ -37,7 +37,8 @@ package struct StoredState: Sendable {
 
     package init(limits: AgentStateLimits = AgentStateLimits()) { self.limits = limits }
 
-    /// False for the rest of an interrupted write, and for folders, of which one is Consul's own.
+    /// Whether a path should be read. Leftovers of interrupted writes and folders are not;
+    /// `services/configs` is a folder of Consul's.
     package static func isFile(_ path: String) -> Bool {
         !path.hasSuffix(".tmp") && path != FileChange.memoryFolder && path != "services/configs"
     }
@@ -90,7 +91,7 @@ package struct StoredState: Sendable {
         else { throw DecodeError("it has no check") }
         let fields = ConsulFiles.setFields(of: type)
         var probe = try CheckBody(json: fields, form: .agent, isNested: true).probe
-        // In a registration, absent means true.
+        // An absent field means false in a stored check, although it means true in a registration.
         probe.h2pingUsesTLS = probe.h2pingUsesTLS ?? false
         var check = LocalCheck(definition: definition, probe: probe)
         check.token = json["Token"]?.text ?? ""

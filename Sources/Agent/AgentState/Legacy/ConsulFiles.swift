@@ -9,8 +9,8 @@ struct ConsulFiles: Sendable {
 
     var renames: [FileChange] { renamed.values.sorted { $0.path < $1.path } }
 
-    /// Of two files of one entry, that with another program's name counts: Roost would have renamed
-    /// it if it had run later.
+    /// Whether the file at `path` counts. If an entry has two files, the one named by another
+    /// program is newer, since Roost would have renamed it had it run later.
     mutating func admits(_ own: FileChange, foundAt path: String) -> Bool {
         guard own.path != path else { return renamed[path] == nil }
         var change = own

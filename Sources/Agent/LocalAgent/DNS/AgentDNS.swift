@@ -11,7 +11,7 @@ final class AgentDNS {
     private unowned let agent: AgentLoop
     private var loop: DNSLoop
     private var handlers: [DatagramHandler] = []
-    /// Of the loops that a reload has replaced.
+    /// The counts of the loops that a reload has replaced.
     private var earlierCounts = DNSCounts()
     private let connections: AddressBudget
     private var refusalLoggedAt: Int64?

@@ -14,11 +14,11 @@ enum CatalogRoute: Equatable {
     case service(ByteString)
     case owner(IPAddress)
     case query(ByteString, client: IPAddress?)
-    /// For servers of 0.6.0, which have no route for an address's owner.
+    /// The fallback for servers of 0.6.0, which have no route for an address's owner.
     case nodesAt(IPAddress)
     case servicesAt(IPAddress)
 
-    /// Nil: a path cannot have the name, and servers would refuse or redirect it.
+    /// Fails for a name that cannot be put into a path, which servers would refuse or redirect.
     init?(_ question: CatalogQuestion) {
         switch question {
         case .node(""), .service(""), .query("", _): return nil
@@ -103,7 +103,7 @@ enum CatalogRoute: Equatable {
 
     // MARK: Responses
 
-    /// Nil: it is not a response of this route.
+    /// Decodes a response; returns nil if it does not have this route's form.
     func content(of json: JSONValue) -> CatalogContent? {
         switch (self, json) {
         case (.node, .null), (.owner, .null): return .nothing

@@ -11,7 +11,7 @@ import NIOCore
 final class EventReceiver {
     private unowned let agent: AgentLoop
     private(set) var inbox = EventInbox()
-    /// Monotonic milliseconds.
+    /// When the receiver last started, in monotonic milliseconds.
     private var startedAt: Int64
     private var exchange: ServerExchange?
     private var pause: Scheduled<Void>?
@@ -29,7 +29,7 @@ final class EventReceiver {
 
     func start() { follow() }
 
-    /// For another cluster. The events that it has so far are not news, as at a start.
+    /// Starts over for another cluster. As at a start, that cluster's earlier events are skipped.
     func restart() {
         cancel()
         (inbox, startedAt) = (EventInbox(), agent.now().monotonic)

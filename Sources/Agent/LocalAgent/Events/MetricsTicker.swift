@@ -7,7 +7,7 @@ import NIOCore
 final class MetricsTicker {
     private unowned let agent: AgentLoop
     private var before: [Metric] = []
-    /// Milliseconds since 1970.
+    /// When the current interval began, in milliseconds since 1970.
     private var began: Int64
     /// The last complete interval.
     private(set) var finished: MetricsInterval?

@@ -32,7 +32,7 @@ final class ClientConnection: RequestReceiver {
     private let isSecure: Bool
     private var socket: HTTP1Connection?
     private var phase = Phase.idle
-    /// Of the current request.
+    /// The head of the current request.
     private var head: RequestHead?
     private var content: ByteBuffer?
     private var isRequestEnded = false

@@ -6,9 +6,9 @@ import NIOCore
 /// A client's request.
 struct ClientRequest {
     let head: RequestHead
-    /// Without the framing of chunks.
+    /// The body read so far, without the framing of chunks.
     let content: ByteBuffer
-    /// False for a long one, whose rest follows.
+    /// Whether `content` is the whole body. The rest of a long one follows later.
     let isWhole: Bool
     /// Unescaped; empty if a server will refuse or redirect the target.
     private(set) var path: [UInt8] = []
@@ -40,6 +40,6 @@ struct ClientRequest {
     /// Whether executing it twice does no harm.
     var isRead: Bool { head.method == "GET" || head.method == "HEAD" || head.method == "OPTIONS" }
 
-    /// It does no harm twice either, and a lock is lost if it comes late.
+    /// Whether this renews a session. Repeating that is harmless, and a delay can cost a lock.
     var isRenewal: Bool { head.method == "PUT" && isWhole && endpoint == Self.renewal }
 }

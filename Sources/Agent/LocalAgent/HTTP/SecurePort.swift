@@ -6,7 +6,7 @@ package import TransportSecurity
 /// The settings of the agent's HTTPS port.
 package struct SecurePort: Sendable {
     let hosts: String
-    /// 0: any free port.
+    /// The port number; 0 picks a free one.
     let number: Int
     let files: CredentialFiles
     let options: TLSOptions

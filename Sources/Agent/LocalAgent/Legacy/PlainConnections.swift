@@ -12,7 +12,7 @@ final class PlainConnections {
     /// The one that was used last is at the end.
     private var idle: [ServerConnection] = []
     private var all: [ObjectIdentifier: ServerConnection] = [:]
-    /// Being opened.
+    /// The number of connections that are being opened.
     private var pending = 0
 
     init(of link: ServerLink) {
@@ -25,7 +25,8 @@ final class PlainConnections {
 
     var isUnused: Bool { all.isEmpty && pending == 0 }
 
-    /// Counts those in use: an unused one may have been opened for a heartbeat.
+    /// Whether another connection may be used. Idle ones do not count, since one may have been
+    /// opened for a heartbeat.
     var hasRoom: Bool { all.count + pending - idle.count < pool.limits.connectionsPerServerMax }
 
     func serve(_ exchange: ServerExchange, at port: ServerPort) {

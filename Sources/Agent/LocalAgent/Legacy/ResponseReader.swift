@@ -20,7 +20,7 @@ struct ResponseReader {
     /// Whether the end of the connection completes the response.
     var endsWithConnection: Bool { hasHead && body.endsWithConnection }
 
-    /// Nil: more must arrive.
+    /// The next part of the response; nil if more bytes must arrive first.
     mutating func next(_ buffer: inout ByteBuffer) throws(AgentError) -> ResponsePart? {
         if hasHead {
             do throws(ChunkError) {

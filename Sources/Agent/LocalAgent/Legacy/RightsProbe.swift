@@ -8,7 +8,7 @@ import ConsulProtocol
 enum RightsProbe {
     static let path = "/v1/agent/self"
 
-    /// Nil: the response says nothing of the token's rights.
+    /// What the response reveals of the token's rights; nil if it reveals nothing.
     static func reply(to response: OwnResponse) -> TokenCache.Reply? {
         if response.status == 200 { return .unrestricted }
         guard let accessor = ErrorTexts.deniedAccessor(in: response.text) else { return nil }

@@ -17,7 +17,7 @@ final class ServerConnection: ChannelInboundHandler {
     private let channel: any Channel
     private let link: ServerLink
     private var context: ChannelHandlerContext?
-    /// Told once, when requests can be sent or the connection has failed.
+    /// Called once, when requests can be sent or the connection has failed.
     private var opened: ((Result<ServerConnection, AgentError>) -> Void)?
     private var exchange: ServerExchange?
     private var reader: ResponseReader

@@ -21,11 +21,11 @@ final class LocalExchange {
     private let token: ByteString
     private let agent: AgentLoop
     private var audit: RequestAudit?
-    /// Nil once the response is given, or no longer wanted.
+    /// Delivers the response; nil once that is done or no longer wanted.
     private var respond: ((Response) -> Void)?
     /// Ends the wait for the token's rights, for a change of a service, an event, or a worker.
     private var stopWaiting: (() -> Void)?
-    /// Of a list of events that has waited; monotonic milliseconds.
+    /// When a blocking query for events ends, in monotonic milliseconds; nil until it has waited.
     private var deadline: Int64?
     /// Takes the response if it is a stream.
     weak var client: ClientConnection?
@@ -277,7 +277,7 @@ final class LocalExchange {
         }
     }
 
-    /// Without a server the agent knows only of itself, and it is no member of the WAN.
+    /// The member list while no server is reachable: the agent alone, or nobody for the WAN.
     private func ownMember(isWAN: Bool, filter: Filter?, for caller: AgentCaller) -> Response {
         let node = agent.node
         let own = AgentMember(name: node.name, address: node.address, id: node.id)

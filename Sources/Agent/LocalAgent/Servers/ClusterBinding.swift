@@ -12,7 +12,7 @@ import HTTP
 struct ClusterBinding {
     /// What a server says of itself when it refuses a request's tag.
     struct Refusal {
-        /// Nil: it is in no cluster.
+        /// The refusing server's cluster; nil if it is in none.
         var cluster: ClusterTag?
         var datacenter: String
     }
@@ -20,7 +20,7 @@ struct ClusterBinding {
     enum Mismatch: Equatable {
         case otherDatacenter(String)
         case otherCluster(ClusterTag)
-        /// It has the cluster's founding ID, but not its ID.
+        /// The server has the cluster's founding ID, but not its ID.
         case lacksID
         case noCluster
     }
@@ -37,15 +37,15 @@ struct ClusterBinding {
     /// What the agent knows of its servers when it considers another cluster.
     struct Surroundings {
         var configured: [HostPort]
-        /// With the learned ones.
+        /// All known servers, both configured and learned.
         var listed: [HostPort]
-        /// False if the last attempt at each of them has failed.
+        /// Whether any server may be reachable; false if the last attempt at each has failed.
         var isReachable: Bool
-        /// The numeric ones of each host, as far as they have been looked up.
+        /// The IP addresses of each host, as far as they have been looked up.
         var addresses: [String: [String]]
     }
 
-    /// Nil: any, until a server has named one.
+    /// The agent's datacenter. While it is nil, any that a server names is accepted.
     private var datacenter: String?
     private let silenceMilliseconds: Int64
     /// When a server last took a request, or the agent started.
@@ -53,7 +53,7 @@ struct ClusterBinding {
     /// The address of a `consul join` that is under way.
     private var joined: HostPort?
     private(set) var cluster: ClusterTag?
-    /// For every request.
+    /// The cluster tag that is sent with every request.
     private(set) var tag = ClusterTag.absent
     private var mismatches: [HostPort: Mismatch] = [:]
     /// Servers that are only remembered from the last run, and the cluster that they were in.
@@ -68,7 +68,8 @@ struct ClusterBinding {
         answeredAt = now
     }
 
-    /// These servers cannot give the agent another cluster: their addresses may have been reused.
+    /// Records the cluster that these servers belonged to. They cannot move the agent to another
+    /// one, since their addresses may have been reused.
     mutating func expect(_ cluster: ClusterTag, at servers: [HostPort]) {
         for server in servers { remembered[server] = cluster }
     }
@@ -165,7 +166,8 @@ struct ClusterBinding {
 }
 
 extension ClusterBinding.Refusal {
-    /// Nil if the response is not a refusal of the tag. A proxy may respond 421 too.
+    /// Fails unless the response refuses the cluster tag. The status alone does not show that,
+    /// since a proxy may respond 421 too.
     init?(status: Int, fields: [HeaderField]) {
         guard status == ClusterTag.refusalStatus,
             let tag = fields.value(ClusterTag.header.lowercased())

@@ -12,7 +12,7 @@ import Platform
 final class CoordinateProbe {
     private unowned let agent: AgentLoop
     private(set) var coordinate = Coordinate()
-    /// By the server's name.
+    /// The measured round trips, by the server's name.
     private var roundTrips: [ByteString: RoundTrips] = [:]
     private var servers: [NodeCoordinate] = []
     private var round = 0
@@ -21,7 +21,7 @@ final class CoordinateProbe {
 
     /// Requests to a server in one round; the first may have to connect.
     private static let requestCount = 3
-    /// Of the rounds that ask all servers, and of the pauses in intervals.
+    /// The widest spacing of the rounds that ask all servers, and the longest pause in intervals.
     private static let fullRoundSpacingMax = 8
     private static let intervalsMax: Int64 = 4
 

@@ -30,7 +30,7 @@ enum HTTP2Request {
         return headers
     }
 
-    /// With percent escapes for all but printable ASCII.
+    /// Percent-encodes all bytes but printable ASCII.
     private static func escaped(_ bytes: [UInt8]) -> String {
         func isPlain(_ byte: UInt8) -> Bool { byte > 0x20 && byte < 0x7f }
         if bytes.allSatisfy(isPlain) { return String(decoding: bytes, as: UTF8.self) }
@@ -42,7 +42,7 @@ enum HTTP2Request {
 }
 
 extension RelayedHead {
-    /// Nil if it is malformed.
+    /// Decodes the head of an HTTP/2 response, and fails if it is malformed.
     init?(_ headers: HPACKHeaders, isOfHead: Bool) {
         guard let first = headers.first, first.name == ":status", let status = Int(first.value),
             (100...999).contains(status)

@@ -7,7 +7,7 @@ import TransportSecurity
 final class KeyFollower {
     private unowned let agent: AgentLoop
     private let keys: LocalKeys
-    /// To the last order; each poll has it.
+    /// The reply to the last key order, which each poll repeats.
     private var reply: KeyReply?
     private var exchange: ServerExchange?
     private var pause: Scheduled<Void>?

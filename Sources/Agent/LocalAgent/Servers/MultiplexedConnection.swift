@@ -21,7 +21,7 @@ final class MultiplexedConnection: ChannelInboundHandler {
     private(set) var idleSince: Int64
     private let link: ServerLink
     private var context: ChannelHandlerContext?
-    /// Told once, when the server's settings have come or the connection has failed.
+    /// Called once, when the server's settings have come or the connection has failed.
     private var opened: ((Result<MultiplexedConnection, AgentError>) -> Void)?
     private var streams: [HTTP2StreamID: ServerStream] = [:]
     private var nextID = 1

@@ -7,10 +7,10 @@ import NIOCore
 /// A request of the agent itself. All of them may be executed twice.
 struct OwnRequest {
     var method = "GET"
-    /// With its query; names in it are escaped.
+    /// The request's path and query, with names already escaped.
     var target: String
     var body: [UInt8] = []
-    /// "": none.
+    /// The token's secret; empty if none is sent.
     var token: ByteString = ""
     /// How long each server has; nil: for ever.
     var timeoutMilliseconds: Int64?
@@ -18,7 +18,7 @@ struct OwnRequest {
     var server: HostPort?
     /// Whether it must not wait behind other requests.
     var isUrgent = false
-    /// As in `ServerRequest`.
+    /// See `ServerRequest.refreshesCache`.
     var refreshesCache = false
 
     var serverRequest: ServerRequest {
@@ -49,7 +49,7 @@ struct OwnResponse: Equatable {
     var body: [UInt8] = []
     var fields: [HeaderField] = []
 
-    /// Nil: no JSON.
+    /// The parsed body; nil if it is not valid JSON.
     func json(_ limits: ConsulLimits) -> JSONValue? {
         try? JSONParser.parse(body.rawSpan, depthMax: limits.jsonDepthMax)
     }
@@ -58,7 +58,7 @@ struct OwnResponse: Equatable {
 }
 
 extension Result<OwnResponse, AgentError> {
-    /// For messages about a request that did not succeed.
+    /// The status and body, or the error, for messages about a request that did not succeed.
     var failureText: String {
         switch self {
         case .success(let response): "HTTP \(response.status): \(response.text)"

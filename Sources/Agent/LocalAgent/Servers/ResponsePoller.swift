@@ -16,7 +16,7 @@ final class ResponsePoller: ChannelInboundHandler {
     private var policy: PollingPolicy
     private var context: ChannelHandlerContext?
     private var isByteUnderWay = false
-    /// Of the last request; nil once a response has come.
+    /// When the last request was sent; nil once a response has come.
     private var sentAt: Int64?
     private var deadline: Int64?
 

@@ -46,8 +46,9 @@ struct ServerDialler {
         (self.learned, self.roster) = (learned, roster)
     }
 
-    /// In the order in which they are tried. Servers of 0.6.0 take agents at the HTTP port alone,
-    /// and those with Consul's default `client_addr` at the peer port alone.
+    /// A server's possible ports, in the order in which they are tried. Servers of 0.6.0 take
+    /// agents at the HTTP port alone, and those with Consul's default `client_addr` at the peer
+    /// port alone.
     func ports(of server: HostPort) -> [ServerPort] {
         let peer = configuration.serverPeerPort
         let all =
@@ -64,7 +65,7 @@ struct ServerDialler {
         }
     }
 
-    /// The kind of port goes first that does for the first configured server.
+    /// A learned server's ports. HTTP comes first only if it does for the first configured server.
     private func ports(ofLearned server: HostPort) -> [ServerPort] {
         let http = roster.httpPort(of: server).map { [ServerPort.http($0)] } ?? []
         guard let first = configuration.servers.first, !learned.contains(first),
@@ -84,7 +85,7 @@ struct ServerDialler {
         return HostPort(host: address.host, port: address.port - 1)
     }
 
-    /// For a server at which no port is open.
+    /// Advice for the operator if none of a server's ports is open.
     func advice(about server: HostPort) -> String? {
         guard isFromRetryJoin(server) else { return nil }
         return "if the server runs with another ports.server, set that on this agent too"

@@ -13,11 +13,11 @@ final class ServerDiscovery {
     private var isDue = true
     private var isAsking = false
     private var askedAt: Int64 = 0
-    /// False with servers of 0.6.0, which only the catalog lists.
+    /// Whether the servers list their members. With servers of 0.6.0 only the catalog does.
     private var isListedByServers = false
     /// The peer address of the server at a configured HTTP address.
     private var identities: [HostPort: HostPort] = [:]
-    /// As a server last told them.
+    /// The member counts that a server last reported.
     private(set) var memberCounts: MemberCounts?
     private var stored: [UInt8]?
     private let store: Store
@@ -103,7 +103,7 @@ final class ServerDiscovery {
 }
 
 extension MemberCounts {
-    /// Nil for the response of a server that does not count them.
+    /// Fails for the response of a server that does not count members.
     fileprivate init?(_ json: JSONValue?) {
         guard let all = json?["All"]?.integer, let failed = json?["Failed"]?.integer,
             let left = json?["Left"]?.integer

@@ -5,6 +5,11 @@ import NIOCore
 import Retries
 
 /// A request on its way to a server, and the response on its way back.
+///
+/// A request that a server may have executed is sent again only if it is repeatable (`RepeatRule`),
+/// so the agent does not apply a client's write twice. Once the response's head has been delivered,
+/// the exchange tries no other server. The receiver gets no event after `end`, `failed` or
+/// `cancel`.
 final class ServerExchange {
     enum Event {
         case head(RelayedHead)
@@ -36,12 +41,12 @@ final class ServerExchange {
 
     private(set) var request: ServerRequest
     private let pool: ServerPool
-    /// The pool's, when the request was made.
+    /// The pool's `moveCount` when the request was made.
     private let moveCount: Int
     private var receive: ((Event) -> Void)?
     private var progress = Progress.unsent
     private var carrier: Carrier?
-    /// The last one is being asked.
+    /// The servers tried so far. The last one is being asked.
     private var tried: [HostPort]
     /// Servers that said nothing in time. They are at fault if another one answers.
     private var silent: [HostPort]
@@ -116,7 +121,7 @@ final class ServerExchange {
     }
 
     private func open(_ server: HostPort) {
-        // It was meant for the former cluster, unless it names its server, as a join does.
+        // The request was meant for the former cluster, unless it names its server, as a join does.
         guard moveCount == pool.moveCount || request.server != nil else {
             return finish(.failed(.noServer, isBegun: false))
         }
@@ -137,7 +142,7 @@ final class ServerExchange {
         return receive != nil && tried.last == server
     }
 
-    /// The server has no connection for it. Connecting does nothing that could be repeated.
+    /// Moves on after a failure to connect. Nothing was sent, so that is safe for any request.
     func passOver() { tryNext(after: .noServer) }
 
     func refuseUnencrypted() { tryNext(after: .unencrypted) }
@@ -203,7 +208,7 @@ final class ServerExchange {
         }
     }
 
-    /// The one that was asked last.
+    /// The server that was asked last.
     var server: HostPort? { tried.last }
 
     /// The response waits at the server while its client does not read.
@@ -283,7 +288,7 @@ final class ServerExchange {
         else { return false }
         if head.status == 410 { tooOldAt = tried.last }
         guard pool.hasHealthyServer(after: tried, for: request) else {
-            // That the changes are gone says more than that this server has none.
+            // An earlier server's 410 (the changes are gone) tells the client more than this error.
             guard let server = tooOldAt, head.status != 410 else { return false }
             isFinal = true
             abandon()

@@ -35,7 +35,7 @@ struct ServerList {
 
     var addresses: [HostPort] { servers.map(\.address) }
 
-    /// False while the last attempt at every server has failed.
+    /// Whether any server may be reachable; false if the last attempt at each has failed.
     var isReachable: Bool { servers.contains { $0.failedAt == nil } }
 
     /// The server that is asked first.

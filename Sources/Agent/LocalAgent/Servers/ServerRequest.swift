@@ -6,7 +6,7 @@ import NIOCore
 
 /// A request as it is sent to a server.
 struct ServerRequest {
-    /// Of a blocking query.
+    /// How long a blocking query may wait.
     struct Wait: Equatable {
         /// What the request's own parameters say.
         var milliseconds: Int64
@@ -14,7 +14,7 @@ struct ServerRequest {
         var deadline: Int64
     }
 
-    /// Without the cluster's tag.
+    /// The request's head, without the cluster's tag.
     var head: ForwardedHead
     /// The body, or its beginning.
     var body = ByteBuffer()
@@ -44,7 +44,7 @@ struct ServerRequest {
     var refreshesCache = false
     /// Whether it or its response has peer keys, and so needs an encrypted connection.
     var hasKeys: Bool { endpoint.subject == .keyring }
-    /// Of a client's request.
+    /// The endpoint, if the request is a client's.
     var endpoint = Endpoint.root
 
     /// The response to HEAD has no body.
@@ -79,14 +79,15 @@ struct RepeatRule {
     let isRepeatable: Bool
     let isWhole: Bool
 
-    /// After a connection that ended without a response.
+    /// Whether the request may be repeated after a connection that ended without a response.
     var allowsAfterLoss: Bool { isRepeatable && isWhole }
 
-    /// After a server has said that it executed nothing. What was sent of a long body is gone.
+    /// Whether the request may be repeated after a server has refused it unexecuted. A long body
+    /// rules that out, since its sent part is not kept.
     var allowsAfterRefusal: Bool { isWhole }
 
-    /// After a response that another server may not give: 429 says that nothing was executed, and a
-    /// server that lost the others, or its state, answers reads with 500.
+    /// Whether to try another server after this status. 429 means that nothing was executed, and a
+    /// server that has lost its peers or its state answers reads with 500.
     func allows(afterStatus status: Int) -> Bool {
         status == 429 ? allowsAfterRefusal : status >= 500 && allowsAfterLoss
     }

@@ -8,10 +8,10 @@ import JSON
 struct ServerRoster: Equatable {
     /// Addresses of peer ports.
     var peers: [HostPort]
-    /// That of the server that responded, which is assumed of the others; nil: off.
+    /// The HTTP port of the server that responded, assumed for the others too; nil if it is off.
     var httpPort: Int?
 
-    /// Of the list that outlasts a restart, in the data directory.
+    /// The file in the data directory that keeps the list across restarts.
     static let path = "servers.json"
 
     /// Whether the host means the machine on which it is used.
@@ -29,7 +29,7 @@ struct ServerRoster: Equatable {
         }
     }
 
-    /// Nil if the host has several members: the port is that of one at most.
+    /// A member's presumed HTTP port; nil if its host has several members, which cannot all use it.
     func httpPort(of peer: HostPort) -> Int? {
         peers.count { $0.host == peer.host } == 1 ? httpPort : nil
     }

@@ -7,17 +7,17 @@ import NIOHTTP2
 /// One request and its response on a `MultiplexedConnection`.
 final class ServerStream {
     let id: HTTP2StreamID
-    /// Nil once the stream has ended.
+    /// The exchange that the stream serves; nil once the stream has ended.
     private(set) var exchange: ServerExchange?
     private let connection: MultiplexedConnection
-    /// Until they are sent.
+    /// The request's headers, until they are sent.
     private var headers: HPACKHeaders?
     private var isRequestEnded = false
-    /// Of the request's body, which the socket has not taken.
+    /// The bytes of the request's body that the socket has not taken yet.
     private var unsentBytes = 0
     private var hasHead = false
     private var isReading = true
-    /// Received since the last WINDOW_UPDATE.
+    /// The bytes received since the last WINDOW_UPDATE.
     private var takenBytes = 0
 
     init(
@@ -121,6 +121,6 @@ final class ServerStream {
         connection.flush()
     }
 
-    /// The connection has dropped it.
+    /// Detaches the exchange after the connection has dropped the stream.
     func takeExchange() -> ServerExchange? { exchange.take() }
 }

@@ -7,7 +7,7 @@ import Retries
 struct StoredResponse {
     let status: Int
     let index: UInt64
-    /// Without those that `head` adds.
+    /// The response's header fields, without those that `head` adds.
     private let fields: [HeaderField]
     var body = ByteBuffer()
 
@@ -44,7 +44,7 @@ struct CacheEntry {
 
     private let isRefreshed: Bool
     private(set) var response: StoredResponse?
-    /// Since when it grows older; nil: it is up to date.
+    /// The time from which the result's age counts; nil while it is kept up to date.
     private var agesSince: Int64?
     private var failures = 0
     private var sentAt: Int64 = 0
@@ -68,7 +68,7 @@ struct CacheEntry {
         return isRefreshed || read.control.ageSecondsMax.map { ageSeconds(now: now) < $0 } ?? true
     }
 
-    /// False if there is no result, or the client waits for a later one.
+    /// Whether there is a result that satisfies the read, which may wait for a later index.
     func isNews(to read: SharedRead) -> Bool {
         guard let response else { return false }
         return !isRefreshed || read.index == 0 || response.index > read.index
@@ -97,7 +97,7 @@ struct CacheEntry {
             let pause = limits.state.retry.milliseconds(afterRetries: failures)
             return isRefreshed ? .fetch(afterMilliseconds: pause) : .rest
         }
-        // Such as a token that was deleted.
+        // Any other error, such as that for a deleted token, drops the entry.
         guard new.status == 200 else { return .remove }
         let hasChanged = new.index != response?.index
         (response, agesSince, failures) = (new, isRefreshed ? nil : now, 0)

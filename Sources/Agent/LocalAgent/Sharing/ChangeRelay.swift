@@ -36,7 +36,7 @@ final class ChangeRelay {
     private static let oldServers =
         "the servers have no history and no change streams; upgrade them"
 
-    /// Nil for other requests.
+    /// Fails unless the request is a GET of an endpoint with `Caching.relayed`.
     init?(
         _ request: ServerRequest,
         pool: ServerPool,
@@ -202,7 +202,7 @@ final class ChangeRelay {
         end(with: splitter.farewell ?? ByteBuffer(bytes: lost))
     }
 
-    /// Nil: another server may respond otherwise, or this one later.
+    /// Why this status ends the stream for good; nil if a retry or another server may succeed.
     private static func finalReason(status: Int) -> ServerEvent.Reason? {
         switch status {
         case 403: .denied

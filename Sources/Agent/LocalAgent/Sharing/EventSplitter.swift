@@ -15,7 +15,7 @@ package struct EventSplitter {
     /// Whether the client has got a part of an event, which no other server can complete.
     private(set) var isWithinEvent = false
     private var held = ByteBuffer()
-    /// Of the event that is being passed on in parts.
+    /// The ID of the event that is being passed on in parts.
     private var openID: String?
     private var endsWithNewline = false
     private var dropsStart = false
@@ -25,7 +25,7 @@ package struct EventSplitter {
     private static let errorStart = Array("event: error\n".utf8)
     private static let tooOldStart = errorStart + "data: {\"Reason\":\"too-old\"".utf8
     private static let idStart = Array("\nid: ".utf8)
-    /// More than the lines before `data` take.
+    /// An upper limit for the size of an event's lines before `data`.
     private static let fieldBytesMax = 128
 
     /// - Parameter heldBytesMax: a longer event is passed on as it arrives.
@@ -85,7 +85,7 @@ package struct EventSplitter {
         if out.readableBytes == 0 { out = event } else { out.writeImmutableBuffer(event) }
     }
 
-    /// Only digits and a dot: it goes into a header.
+    /// The event's ID. Only digits and dots are taken, because it is copied into a header.
     private static func id(of event: ByteBuffer) -> String? {
         let fields = event.readableBytesView.prefix(fieldBytesMax)
         guard let start = fields.indices.first(where: { fields[$0...].starts(with: idStart) })

@@ -7,12 +7,12 @@ final class PassedRequest {
     private let pool: ServerPool
     private var request: ServerRequest
     private var receive: ((ServerExchange.Event) -> Void)?
-    /// Nil unless it has one for itself.
+    /// The request's own exchange with a server; nil if it shares one or has none.
     private var exchange: ServerExchange?
     private var relay: ChangeRelay?
     /// `SharedRead.clientFields`.
     private(set) var clientFields: [HeaderField] = []
-    /// Takes it out of what it waits for.
+    /// Removes the request from the shared query or cache entry that it waits for.
     var leave: (() -> Void)?
 
     init(

@@ -21,7 +21,7 @@ final class ResponseCache {
     private struct Waiter {
         let client: PassedRequest
         let read: SharedRead
-        /// Nil unless it waits for a change.
+        /// Ends the wait for a change; nil if the client waits for none.
         var timeout: Scheduled<Void>?
     }
 
@@ -134,8 +134,8 @@ final class ResponseCache {
 
     // MARK: Bounds
 
-    /// Nil over HTTP/1, where each entry would take one of the clients' few connections, and when
-    /// clients wait at all entries.
+    /// Adds a slot, evicting the least used one if needed. Returns nil over HTTP/1, where each
+    /// entry would take one of the clients' few connections, and when clients wait at all entries.
     private func makeSlot(for read: SharedRead) -> Slot? {
         guard pool.isMultiplexed, !pool.isStopped else { return nil }
         if slots.count >= pool.limits.cacheEntriesMax {

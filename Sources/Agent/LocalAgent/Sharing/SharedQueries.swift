@@ -56,7 +56,7 @@ final class SharedQueries {
     private final class Query {
         let head: ForwardedHead
         var sharers: Sharers<PassedRequest>
-        /// Until its response begins.
+        /// The request to a server, kept until its response begins.
         var exchange: ServerExchange?
 
         init(_ read: SharedRead) {

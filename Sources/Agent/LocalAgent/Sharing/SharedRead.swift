@@ -7,9 +7,9 @@ struct SharedRead {
     enum Kind: Equatable {
         /// A blocking query.
         case blocking
-        /// With `?cached`, of a result that a blocking query keeps up to date.
+        /// A `?cached` read of a result that a blocking query keeps up to date.
         case refreshed
-        /// With `?cached`, of a result that is fetched when a client finds it too old.
+        /// A `?cached` read of a result that is fetched when a client finds it too old.
         case timed
     }
 
@@ -31,7 +31,7 @@ struct SharedRead {
     private static let clientFieldName = ClusterTag.header.lowercased()
     private static let fieldsIgnoredElsewhere = ignoredFields + [clientFieldName]
 
-    /// Nil for all other requests, and for invalid ones, which a server refuses.
+    /// Fails for a request that cannot be shared, and for an invalid one, which a server refuses.
     /// - Parameter forwarded: its head as `ForwardedRequest` made it.
     init?(_ read: ClientRequest, forwarded: ForwardedHead, limits: ConsulLimits) {
         let request = read.head
@@ -95,7 +95,7 @@ struct SharedRead {
 
 /// What a client's Cache-Control header asks for.
 struct CacheControl: Equatable {
-    /// Nil: any age.
+    /// The oldest result that the client accepts (`max-age`); nil if any age will do.
     var ageSecondsMax: Int64?
     /// How old a result may be if no server gives a new one.
     var staleSecondsMax: Int64 = 0

@@ -11,10 +11,10 @@ final class StateDriver {
     private unowned let agent: AgentLoop
     private let files: FileThread
     private var runner: CheckRunner?
-    /// Performing one may bring an event, whose effects wait for their turn.
+    /// The effects still to perform. Performing one may cause an event, whose effects queue here.
     private var effects: [AgentEffect] = []
     private var isPerforming = false
-    /// Nil while it is being sent.
+    /// The requests in flight. An exchange is nil while its request is still being started.
     private var exchanges: [RequestID: ServerExchange?] = [:]
     private var replies: [ReplyID: (ChangeFailure?) -> Void] = [:]
     private var replyCount = 0

@@ -64,7 +64,8 @@ final class RightsQueries {
         queries = [:]
     }
 
-    /// Hence there are no more queries than cached tokens and waiting clients.
+    /// Ends a query that nobody needs, so that there are no more queries than cached tokens and
+    /// waiting clients.
     private func endUnusedQuery(of secret: ByteString) {
         guard let query = queries[secret], query.waiters.isEmpty, !cache.knows(secret) else {
             return

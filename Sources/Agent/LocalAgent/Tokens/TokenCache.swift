@@ -7,12 +7,12 @@ import HTTP
 
 /// `acl.down_policy`: what tokens allow at an agent while no server answers.
 package enum DownPolicy: String, Sendable {
-    /// Everything, to everybody.
+    /// Every token allows everything.
     case allow
     case deny
     /// What they allowed last; nothing if the agent does not know them.
     case extendCache = "extend-cache"
-    /// The same, and no request with a token that the agent knows waits for a server.
+    /// Like `extendCache`, and no request with a token that the agent knows waits for a server.
     case asyncCache = "async-cache"
 }
 
@@ -42,14 +42,14 @@ struct TokenCache {
     }
 
     struct Lookup: Equatable {
-        /// Nil: the request waits for the reply.
+        /// The decision; nil if the request must wait for the servers' reply.
         var decision: Decision?
         /// Whether the servers are to be asked, unless a query is on its way.
         var asks = false
     }
 
     struct Update: Equatable {
-        /// For the requests that waited.
+        /// The decision for the requests that waited.
         var decision: Decision
         /// The index of the blocking query to make now; nil: none.
         var watchIndex: UInt64?
@@ -66,7 +66,7 @@ struct TokenCache {
 
     private struct Entry {
         var caller: AgentCaller
-        /// Milliseconds since 1970.
+        /// When the token expires, in milliseconds since 1970.
         var expiresAt: Int64?
         var usedAt: Int64
         var standing: Standing
