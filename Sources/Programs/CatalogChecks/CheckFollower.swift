@@ -39,13 +39,14 @@ final class CheckFollower: LoopClient {
     private let logger: Logger
     private let fileCommands: () -> FileCommands
     private let run: (_ checks: [RunnableCheck], _ ended: [ByteString]) -> Void
-    /// Nil without ACLs.
+    /// The cache of tokens' rights; nil while ACLs are off.
     private var tokens: RightsCache?
     private var slot: ClientSlot?
-    /// These and the next two by ID in lower case, as the catalog compares them.
+    /// The followed checks. This and the next two are keyed by ID in lower case, as the catalog
+    /// compares IDs.
     private var followed: [ByteString: Followed] = [:]
     private var aliases: Set<ByteString> = []
-    /// To be read again.
+    /// The checks that must be read again.
     private var changed: Set<ByteString> = []
     /// `ReplicaHandle.stateGeneration` of the last reading; another state is read whole.
     private var generation: UInt64?
@@ -87,7 +88,7 @@ final class CheckFollower: LoopClient {
         let others = replica.onTopics
         replica.onTopics = { [weak self] woken in
             others?(woken)
-            // They are sorted, and this is the highest.
+            // The IDs are sorted, and `topicID` is the highest.
             guard let self, woken.last == Self.topicID else { return }
             if let slot { replica.wantsFlush(slot) }
         }
@@ -193,7 +194,8 @@ final class CheckFollower: LoopClient {
         if !runnable.isEmpty || !ended.isEmpty { run(runnable, ended) }
     }
 
-    /// Nil if it does not decode, as one that a newer version wrote.
+    /// Decodes a probe. Logs an error and returns nil if that fails, as it may for a newer
+    /// version's.
     private func probe(_ definition: ByteString, of check: CheckDefinition) -> CheckProbe? {
         do throws(DecodeError) {
             return try CheckProbe(definition: definition.bytes)

@@ -76,7 +76,7 @@ package struct ServiceRescue: Sendable {
         }.get()
     }
 
-    /// In one entry. If a service changed meanwhile, each of them alone.
+    /// Applies the moves in one entry. If a service has changed meanwhile, retries each separately.
     private func apply(
         _ moves: ArraySlice<[TransactionOperation]>,
         level: ClusterLevel

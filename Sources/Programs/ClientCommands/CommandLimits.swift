@@ -7,17 +7,18 @@ package enum CommandLimits {
     static let blockingSeconds: Int64 = 300
     /// The server may add up to a sixteenth to the wait.
     package static let blockingTimeoutSeconds = blockingSeconds + blockingSeconds / 16 + 30
-    /// Between SIGTERM and SIGKILL for a child, unless a flag says otherwise.
+    /// The pause between SIGTERM and SIGKILL for a child, unless a flag says otherwise.
     package static let killMilliseconds: Int64 = 5_000
     /// A server sends something on a stream every 10 s.
     static let streamSilenceSeconds: Int64 = 30
-    /// For a renewal of a lock, and for each step of its release.
+    /// The timeout for a renewal of a lock, and for each step of its release.
     static let renewalSeconds: Int64 = 10
     static let releaseSeconds: Int64 = 3
-    /// For a request that only serves a hint.
+    /// The timeout for a request that only serves a hint.
     static let probeSeconds: Int64 = 3
     static let retry = Backoff(firstMilliseconds: 1_000, millisecondsMax: 10_000)
-    /// Of a reversal with --yes that other clients' writes keep getting ahead of.
+    /// The most attempts at an undo or rewind with --yes, if other clients' writes keep
+    /// conflicting.
     static let reversalAttemptsMax = 10
     static let pageItemsMax = ClientLimits.pageItemsMax
     static let cellCharactersMax = 60
@@ -26,20 +27,22 @@ package enum CommandLimits {
     /// for the shortest difference takes time and memory of their square; more are replaced whole.
     static let comparedLinesMax = 4_000
 
-    /// As for a new cluster's `--first-index`.
+    /// The highest `--first-index`, the same as for a new cluster.
     package static let firstIndexMax: UInt64 = 1 << 62
 
-    /// Of `consul debug`: the log, and the top folder's name, since tar has 99
-    /// bytes for a path.
+    /// Limits of `consul debug`: the log's size, and the length of the top folder's name, since tar
+    /// has 99 bytes for a path.
     package static let debugLogBytesMax = 256 << 20
     package static let debugNameMax = 70
 
-    /// Of a file that is read whole: far above any value or configuration that a server takes.
+    /// The size limit of a file that is read whole: far above any value or configuration that a
+    /// server takes.
     static let fileBytesMax = 256 << 20
     package static let filePieceBytes = 256 << 10
     /// Keys in a transaction of an import: the limit of Consul 1.8.
     package static let importBatchKeysMax = 64
-    /// Their names and values; as JSON they stay below a transaction's default limit.
+    /// The limit for a batch's names and values, which keeps its JSON below a transaction's default
+    /// limit.
     package static let importBatchBytesMax = 256 << 10
     /// Attempts at one batch, a second apart: enough for an election.
     static let importAttemptsMax = 10

@@ -16,8 +16,8 @@ package struct ExportedKey: Equatable, Sendable {
 }
 
 extension ExportedKey {
-    /// As in Go, the case of names does not matter, and unknown members and nulls are ignored. So
-    /// an element of /v1/kv/?recurse is an entry too.
+    /// Decodes an entry. As in Go, the case of names does not matter, and unknown members and nulls
+    /// are ignored. So an element of /v1/kv/?recurse is an entry too.
     init(json text: [UInt8]) throws(DecodeError) {
         // The parser would replace such bytes, and the key would get another name.
         guard String(validating: text, as: UTF8.self) != nil else {

@@ -9,7 +9,7 @@ struct UTF8Transcoder {
 
     private static let utf8Mark: [UInt8] = [0xef, 0xbb, 0xbf]
 
-    /// Nil if UTF-16 is invalid. UTF-8 is not checked.
+    /// Converts a piece to UTF-8. Returns nil for invalid UTF-16; UTF-8 input passes unchecked.
     mutating func convert(_ piece: [UInt8], isLast: Bool) -> [UInt8]? {
         pending += piece
         if encoding == nil {

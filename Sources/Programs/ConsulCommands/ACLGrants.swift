@@ -6,7 +6,7 @@ import JSON
 
 /// The flags that give rights to a token or role, as the fields of its request.
 struct ACLGrants {
-    /// By field.
+    /// The links that the flags give, by their JSON field.
     private var given: [String: [JSONValue]] = [:]
 
     static let flags = """

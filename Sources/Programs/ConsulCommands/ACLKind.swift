@@ -9,15 +9,15 @@ import RoostClient
 
 /// A kind of ACL object, and what `consul acl` does alike with all kinds.
 struct ACLKind: Sendable {
-    /// As messages call it.
+    /// The kind's name in messages.
     let noun: String
-    /// Behind /v1/acl/.
+    /// The path segment after /v1/acl/.
     let route: String
     let listRoute: String
     var idField = "ID"
     /// IDs that may be given by a name.
     var builtIn: [String: String] = [:]
-    /// For `-format=json`.
+    /// The shape that objects are fitted to for `-format=json`.
     var shape: JSONValue.Shape = []
     /// The lines of `-format=pretty`.
     let lines: @Sendable (_ object: JSONValue, _ form: ACLForm) -> [String]
@@ -124,7 +124,6 @@ struct ACLForm {
     let isListed: Bool
     /// The column of the values.
     var width = 14
-    /// Before each line.
     var indent: String
     private let object: JSONValue
     private let showsMeta: Bool

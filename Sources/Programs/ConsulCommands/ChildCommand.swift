@@ -3,7 +3,8 @@ import Platform
 
 /// The command that `consul lock` and `consul watch` run.
 enum ChildCommand {
-    /// Its words, or unless `-shell=false` a shell with them as one line.
+    /// The command to run: a shell with the arguments as one line, or with `-shell=false` the
+    /// arguments themselves.
     static func words(of arguments: ArraySlice<String>, flags: GoFlags) -> [[UInt8]] {
         let words = Inheritance.bytes(ofLastArguments: Array(arguments))
         guard flags.isOn("shell", byDefault: true) else { return words }
@@ -12,7 +13,7 @@ enum ChildCommand {
         return [Array((shell.isEmpty ? "/bin/sh" : shell).utf8), Array("-c".utf8), line]
     }
 
-    /// In Go's words; nil for success.
+    /// How the command failed, in Go's words; nil for success.
     static func failure(of end: ProcessEnd) -> String? {
         end == .exited(0) ? nil : end.text
     }

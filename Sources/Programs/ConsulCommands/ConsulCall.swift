@@ -19,7 +19,7 @@ struct ConsulCall: Sendable {
     let flags: GoFlags
     /// The root of the commands of `roost`.
     let program: any ParsableCommand.Type
-    /// Nil for a command that asks no server.
+    /// The client; nil for a command that asks no server.
     private let connected: ConsulClient?
 
     var arguments: [String] { flags.arguments }

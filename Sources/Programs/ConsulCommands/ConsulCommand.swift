@@ -4,9 +4,9 @@ import ClientCommands
 struct ConsulCommand: Sendable {
     /// Which flags it has beside its own.
     enum Reach {
-        /// It asks no server.
+        /// The command contacts no server.
         case local
-        /// It passes all its words on.
+        /// The command passes all its arguments on without parsing them.
         case unparsed
         case agent
         case cluster
@@ -23,7 +23,7 @@ struct ConsulCommand: Sendable {
     let usage: String
     let summary: String
     let reach: Reach
-    /// Without "consul" and the command's words.
+    /// Example arguments, without "consul" and the command's name.
     let example: String
     let run: @Sendable (ConsulCall) async throws -> Void
     private let ownFlags: String

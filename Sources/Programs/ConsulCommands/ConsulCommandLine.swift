@@ -105,7 +105,7 @@ package enum ConsulCommandLine {
 
 /// Ends a command.
 struct ConsulFailure: Error {
-    /// For standard error; "": nothing.
+    /// The message for standard error. If it is empty, nothing is printed.
     let text: String
     let code: Int32
 

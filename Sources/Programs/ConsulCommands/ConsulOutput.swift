@@ -86,6 +86,6 @@ extension JSONValue {
 }
 
 extension GoFlags {
-    /// Nil if the flag is not given, or empty.
+    /// The flag's value as a JSON string; nil if the flag is not given, or empty.
     func json(_ name: String) -> JSONValue? { self[name].map { JSONValue($0) } }
 }

@@ -37,7 +37,7 @@ struct ExpandedToken {
         ["ID: \(object.shown("ID"))", "Description: \(object.shown("Description"))"]
     }
 
-    /// Those that a token and a role can both have.
+    /// The lines for the policies, identities and templates of a token or role.
     private func rights(of holder: JSONValue) async throws -> [String] {
         let policies = linked(from: holder, by: "Policies").flatMap { policy in
             ["Policy Name: \(policy.shown("Name"))"]

@@ -5,7 +5,7 @@ import GoFormats
 struct GoFlags {
     private(set) var arguments: [String] = []
     private(set) var wantsHelp = false
-    /// By the first of each flag's names.
+    /// The given values, by the first of each flag's names.
     private var values: [String: [String]] = [:]
 
     static func asksForHelp(_ word: String) -> Bool { ["-h", "-help", "--help"].contains(word) }
@@ -62,13 +62,13 @@ struct GoFlags {
         }
     }
 
-    /// Of a flag that may be repeated.
+    /// All values of a flag that may be repeated.
     func all(_ name: String) -> [String] { values[name] ?? [] }
 
-    /// Nil if it is not given.
+    /// The flag's last value; nil if it is not given.
     func given(_ name: String) -> String? { values[name]?.last }
 
-    /// Nil also if it is empty, which means the same to most commands.
+    /// The flag's last value; nil if it is missing or empty, which most commands treat alike.
     subscript(_ name: String) -> String? { given(name).flatMap { $0.isEmpty ? nil : $0 } }
 
     func isOn(_ name: String, byDefault: Bool = false) -> Bool {

@@ -70,7 +70,8 @@ struct ShellCompletion {
         }
     }
 
-    /// With links resolved, since start files are often kept in a repository.
+    /// The path of a shell's startup file, if it exists. Links are resolved, since such files are
+    /// often kept in a repository.
     private func existing(_ name: String) -> String? {
         let path = URL(fileURLWithPath: "\(home)/\(name)").resolvingSymlinksInPath().path
         return FileSystem.exists(path) ? path : nil
@@ -98,7 +99,7 @@ struct ShellCompletion {
 }
 
 extension ShellCompletion {
-    /// For the user and the program of this process.
+    /// Finds the user's home directory and the path of the running program.
     init(environment: [String: String]) {
         let given = environment["HOME"] ?? ""
         home = given.isEmpty ? FileManager.default.homeDirectoryForCurrentUser.path : given

@@ -47,7 +47,7 @@ struct SnapshotSummary {
             + (keys.isEmpty ? [] : keys.table(of: "Key Name"))
     }
 
-    /// As "12B" or "1.5KB".
+    /// Formats a size, such as "12B" or "1.5KB".
     static func size(_ byteCount: Int) -> String {
         guard byteCount > 0 else { return "0" }
         let units = ["B", "KB", "MB", "GB", "TB"]
@@ -77,7 +77,7 @@ private struct Sums {
         self.byteCount += byteCount
     }
 
-    /// The largest first.
+    /// The table's rows, largest first.
     private var rows: [(key: String, value: (count: Int, byteCount: Int))] {
         byName.sorted { ($1.value.byteCount, $0.key) < ($0.value.byteCount, $1.key) }
     }

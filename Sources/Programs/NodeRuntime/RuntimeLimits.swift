@@ -3,7 +3,7 @@ package enum RuntimeLimits {
     /// Default maximum of event loops. Each one processes every applied batch; more than two have
     /// not been measured.
     static let eventLoopsByDefaultMax = 4
-    /// Raft's tick.
+    /// The length of Raft's tick.
     package static let tickMilliseconds: Int64 = 50
     /// The Raft thread does not poll after a commit of more entries: the other threads have use for
     /// the processors.
@@ -20,10 +20,11 @@ package enum RuntimeLimits {
     static let inlineApplyBytesMax = 4_096
     /// The smallest batch that is prefetched.
     static let prefetchEntriesMin = 16
-    /// It is if the last sample of entries waited for the disk more than once in so many.
+    /// Batches are prefetched if the last `prefetchSampleEntries` entries had more than one major
+    /// page fault per `prefetchEntriesPerFaultMax` entries.
     static let prefetchSampleEntries = 128
     static let prefetchEntriesPerFaultMax = 8
-    /// Each takes one of the state's 126 readers.
+    /// Each prefetch thread takes one of the state's 126 reader slots.
     static let prefetchThreadsMax = 16
     static let prefetchRowsPerThreadMin = 4
     static let prefetchStackBytes = 256 << 10
@@ -49,6 +50,6 @@ package enum RuntimeLimits {
     static let startSeconds: Int64 = 60
     /// How often a long start says what it does.
     static let startReportMilliseconds: Int64 = 10_000
-    /// For an hour, while the data directory is opened.
+    /// The most progress reports while the data directory is opened: an hour's worth.
     static let openingReportsMax = 360
 }

@@ -15,7 +15,7 @@ package actor CoordinateExchange: Service {
     private let admin: ClusterAdmin
     private let status: SharedStatus
     private let name: ByteString
-    /// nil: coordinates are off.
+    /// The time between rounds; nil if coordinates are disabled.
     private let interval: Duration?
     private var peers: [NodeID: Peer] = [:]
 
@@ -43,7 +43,7 @@ package actor CoordinateExchange: Service {
 
     package func run(until shutdown: Shutdown) async {
         guard let interval else {
-            // It ends by a cancellation.
+            // The only error is a cancellation, which ends the service as well.
             try? await shutdown.wait()
             return
         }

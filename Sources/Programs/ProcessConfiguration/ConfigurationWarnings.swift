@@ -76,7 +76,7 @@ extension ServerConfiguration {
         security.isPeerPortOpen && (hasACLs || !HostText.isLoopback(bind))
     }
 
-    /// Without those that another warning has.
+    /// Warnings about open ports, except those that another warning covers.
     private var accessWarnings: [String] {
         AccessReport(self).openPorts.filter {
             $0.port == .nodes ? !warnsOfOpenPeerPort : $0.port != .agents || reachWarnings.isEmpty
@@ -143,7 +143,7 @@ extension ServerConfiguration {
         ]
     }
 
-    /// Those that concern agents too.
+    /// The warnings that apply to both servers and agents.
     package var commonWarnings: [String] {
         var warnings = sources.variables.warnings + security.warnings
         let others = cluster.filter { $0.name != name && !HostText.isLoopback($0.address.host) }

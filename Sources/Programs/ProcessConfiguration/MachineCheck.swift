@@ -9,8 +9,8 @@ package import Settings
 
 /// What a start finds out by trying, for `roost config check`.
 extension ServerConfiguration {
-    /// Only warnings, since files are often checked on another machine, or before a unit has made
-    /// its directories.
+    /// Settings that do not fit this machine. They are only warnings, since files are often checked
+    /// on another machine, or before a unit has made its directories.
     package var machineWarnings: [String] {
         var warnings: [String] = []
         for setting in [Setting.logFile, .pidFile, .httpSocket]

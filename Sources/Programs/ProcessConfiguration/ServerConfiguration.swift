@@ -25,20 +25,20 @@ package import ZooKeeperServer
 /// find suspicious ones. `SettingChanges` and `PeerKeyReload` take up a reload. `Access/` says who
 /// can do what at each port.
 package struct ServerConfiguration: Sendable {
-    /// All of them. Each module reads its own, by an `init(_: ResolvedSettings)`.
+    /// All settings. Each module reads its own, by an `init(_: ResolvedSettings)`.
     package let settings: ResolvedSettings
     /// A reload replaces the rules.
     package let authentication = CurrentAuthenticationRules()
     package let protection: ServerProtection
     package private(set) var ensemble: EnsembleSettings
     package var name: String
-    /// False if the name is the default, the host's.
+    /// Whether the name was configured. If not, it is the host's name.
     package var isNameGiven: Bool
     package var dataDirectory: String
     package var bind: String
     /// Where clients' ports listen.
     package var clientAddresses: ClientAddresses
-    /// Nil if the port is off.
+    /// The ports for clients; each is nil if it is disabled.
     package var zooKeeperPort: Int?
     package var httpPort: Int?
     package var peerPort: Int
@@ -46,7 +46,7 @@ package struct ServerConfiguration: Sendable {
     package var cluster: [ClusterMember]
     /// A member of the cluster to join.
     package var join: HostPort?
-    /// Nil unless the node must find the cluster, or its other initial voters.
+    /// How the node finds its cluster or the other initial voters; nil if it need not search.
     package var search: ClusterSearch?
     /// All of `--retry-join` and `--join`; a member looks for moved ones there too.
     package var seeds: [HostPort] = []
@@ -55,7 +55,7 @@ package struct ServerConfiguration: Sendable {
     package var datacenter: String
     /// The leader does not raise the cluster's level by itself.
     package var isLevelHeld: Bool
-    /// Of a new cluster.
+    /// The index at which a new cluster's log begins.
     package var firstIndex: UInt64
     package var security: SecuritySettings
     package let http: HTTPConfiguration
@@ -63,9 +63,10 @@ package struct ServerConfiguration: Sendable {
     package var dns: DNSSettings
     let telemetry: TelemetrySettings
     package var logLevel: Logger.Level
-    /// Nil without Consul's configuration, and without a file of Roost.
+    /// What was read from files and flags in Consul's format; nil without Consul's configuration,
+    /// and without a file of Roost.
     package var consul: ConsulSource?
-    /// Nil without a zoo.cfg or an image.
+    /// What was read from ZooKeeper's configuration; nil without a zoo.cfg or an image.
     package var zooCfg: ZooCfgSettings?
     package let sources: SettingSources
 
@@ -240,7 +241,7 @@ package struct ServerConfiguration: Sendable {
     /// This node's entry in `cluster`.
     package var ownMember: ClusterMember? { cluster.first { $0.name == name } }
 
-    /// False for a single-node cluster.
+    /// Whether the node is configured for a cluster of more than one server.
     package var isOneOfSeveral: Bool {
         cluster.count > 1 || join != nil || (search?.expected ?? 1) != 1
     }

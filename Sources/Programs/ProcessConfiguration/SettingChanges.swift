@@ -9,7 +9,7 @@ package struct SettingChanges: Sendable {
     private let started: ResolvedSettings
     private let logLevel: SharedLogLevel
     private let logger: Logger
-    /// Those that the server rewrites by itself.
+    /// The settings that the server rewrites by itself.
     private let followed: [Setting]
 
     /// - Parameter followsEnsemble: whether the server rewrites its dynamic file.
@@ -81,7 +81,7 @@ package struct SettingChanges: Sendable {
         [.access, .security, .audit].contains(setting.topic) || guards.contains(setting)
     }
 
-    /// Of other topics.
+    /// The settings outside those three topics that also protect the server.
     private static let guards: [Setting] = [
         .allowWriteHttpFrom, .zookeeperPort, .fourLetterWords, .derivedSessionPasswords,
         .zookeeperAdminSnapshot, .zookeeperAdminRestore, .reconfigEnabled, .reconfigSkipsAcl,

@@ -6,7 +6,7 @@ struct Invocation {
     /// The last command that the words name.
     private(set) var command: any ParsableCommand.Type = Roost.self
     private(set) var path: [String] = []
-    /// With the client's options that stood before or inside the command's name.
+    /// The command's arguments, including client options that stood before or inside its name.
     private(set) var arguments: [String]
     /// The word in the place of a subcommand that is none.
     private var unknown: String?

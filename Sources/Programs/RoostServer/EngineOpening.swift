@@ -123,13 +123,14 @@ extension Storage {
             && otherNames.isEmpty
     }
 
-    /// Of the other members. A state that cannot be read ends the start in `EngineParts`.
+    /// The names of the other members. A state that cannot be read ends the start in `EngineParts`.
     private var otherNames: [String] {
         ((try? members()) ?? []).filter { $0.node != log.identity.node.rawValue }
             .map { "\($0.name)" }.filter { !$0.isEmpty }
     }
 
-    /// If so, two volumes may have been mixed up. A state that was rebuilt may lack the members.
+    /// Whether another member has this name. If so, two volumes may have been mixed up. A state
+    /// that was rebuilt may lack the members.
     private func knowsOtherMember(named name: String) throws(StartupError) -> Bool {
         let stored: StoredMembership?
         do { stored = try MembershipFile(in: directory).read() } catch { throw .storage(error) }

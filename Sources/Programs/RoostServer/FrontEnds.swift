@@ -26,7 +26,7 @@ import ZooKeeperServer
 struct FrontEnds {
     let zooKeeper: Listener
     let consul: Listener
-    /// Nil if the DNS port is off.
+    /// The DNS listener; nil if its port is disabled.
     let dns: Listener?
     let collector: MetricsCollector
     let coordinates: CoordinateExchange
@@ -44,7 +44,7 @@ struct FrontEnds {
         let aclModes: ACLModeWatch
         let keyring: KeyringService
         let exporter: Exporter
-        /// Nil without a directory for backups.
+        /// The scheduled backups; nil if no directory is set for them.
         let backups: BackupService?
         let restorer: Restorer
         let checks: ServerChecks

@@ -12,7 +12,7 @@ import ProcessConfiguration
 struct MembershipService: Service {
     private let admin: ClusterAdmin
     private let describer: MemberDescriber
-    /// Nil without a dynamic file.
+    /// Follows the ensemble for ZooKeeper's dynamic configuration file; nil without such a file.
     private var follower: EnsembleFollower?
 
     /// - Parameter zooKeeperPort: as it was bound; nil if it is off.

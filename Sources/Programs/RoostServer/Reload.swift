@@ -15,9 +15,9 @@ import ZooKeeperServer
 /// Reads again what can change without a restart: TLS files, peer keys, SASL's users, the log
 /// level, rate limits, the default and DNS tokens, and the services and checks of the files.
 struct Reload: Sendable {
-    /// Nil: TLS is off.
+    /// The certificates to reload; nil if TLS is off.
     let credentialStore: CredentialStore?
-    /// As at the start; nil: there are no such files.
+    /// Consul's files as they were read at the start; nil if there are none.
     let source: ConsulSource?
     let definitions: AsyncStream<DefinitionsUpdate>.Continuation
     let logger: Logger

@@ -155,7 +155,7 @@ package struct Server: Sendable {
         }
     }
 
-    /// They stop in reverse order.
+    /// The server's services. They stop in reverse order.
     private func services(
         _ engine: Engine,
         _ frontEnds: FrontEnds,

@@ -16,7 +16,7 @@ package struct BackupService: Service {
     private let shared: SharedBackup
     private let exporter: Exporter
 
-    /// Nil without a directory for backups.
+    /// Fails if no directory is set for backups.
     package init?(
         _ settings: ResolvedSettings,
         _ engine: Engine,

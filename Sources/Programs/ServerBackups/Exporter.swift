@@ -41,7 +41,8 @@ package final class Exporter: Sendable {
         self.logger = logger
     }
 
-    /// For a client. Unless `isStale`, the copy has all writes acknowledged before the call.
+    /// Exports a snapshot for a client. Unless `isStale`, the copy has all writes acknowledged
+    /// before the call.
     package func respond(isStale: Bool) async -> ExportResponse {
         do {
             if !isStale { try await engine.replicaClient.barrier() }
@@ -221,7 +222,7 @@ private final class UnlinkedFile: Sendable {
 /// A copy of the state at `index`.
 struct StateCopy: Sendable {
     let index: UInt64
-    /// The same in the log.
+    /// The log index that corresponds to `index`.
     let entry: LogIndex
     let archive: Archive
     var byteCount: Int { archive.byteCount }

@@ -16,9 +16,10 @@ import Synchronization
 struct LogBackup {
     private let shared: SharedBackup
     private var backups: BackupDirectory
-    /// Nil at first and after an error, when only the files can tell what was written.
+    /// Appends to the backup's log. It is nil at first and after an error, when only the files can
+    /// tell what was written.
     private var appender: LogAppender?
-    /// Monotonic milliseconds.
+    /// When the next file is due, in monotonic milliseconds.
     private var dueAt: Int64 = 0
     private var checkAt: Int64 = 0
     private var readySince: Int64?
@@ -81,7 +82,7 @@ struct LogBackup {
 
     /// Whether the log has dropped the entries that were being read.
     private var isOvertaken: Bool {
-        // The next tick tells.
+        // Wait for the next tick, which publishes the log's range.
         sleepThread(nanoseconds: UInt64(2 * RuntimeLimits.tickMilliseconds) * 1_000_000)
         return appender.map { $0.next < shared.engine.logMetadata.committed.range.first } ?? false
     }
@@ -138,7 +139,7 @@ struct LogBackup {
     }
 
     private mutating func fail(_ error: any Error) {
-        // Without room nothing was begun.
+        // A lack of space is found before anything is written, so the appender stays valid.
         if !(error is ExportError) { appender = nil }
         shared.progress.withLock { ($0.series, $0.snapshotIndexMin) = (backups.series, nil) }
         if shared.fail(.log, reason: "\(error)") {

@@ -198,7 +198,7 @@ private final class UploadedFile: Sendable {
         NIOThreadPool.singleton.submit { [onDelete] _ in onDelete() }
     }
 
-    /// For one caller at a time.
+    /// Appends to the upload. Calls must not overlap.
     func append(_ bytes: [UInt8]) throws {
         try place.checkRoom(for: bytes.count)
         let offset = byteCount.add(bytes.count, ordering: .acquiringAndReleasing).oldValue
@@ -206,7 +206,7 @@ private final class UploadedFile: Sendable {
         try file.write(bytes.rawSpan, at: offset)
     }
 
-    /// Before the response, so that the client can send the next one at once.
+    /// Deletes the upload. Call it before responding, so that the client can send another at once.
     func delete() {
         if !isDeleted.exchange(true, ordering: .acquiringAndReleasing) { onDelete() }
     }

@@ -9,11 +9,11 @@ enum SnapshotTransferLimits {
     static let roomCheckBytes = 16 << 20
     /// How often the threads of backups look for work.
     static let backupPollMilliseconds: Int64 = 100
-    /// Between two files of the backup's log, and between two attempts.
+    /// The interval between two files of the backup's log, and between two attempts.
     static let logFileMilliseconds: Int64 = 2_000
-    /// Between two checks that the newest backup's files still exist.
+    /// The interval between two checks that the newest backup's files still exist.
     static let fileCheckMilliseconds: Int64 = 60_000
-    /// Between two surveys of what the backup's files restore.
+    /// The interval between two surveys of what the backup's files restore.
     static let surveyMilliseconds: Int64 = 30_000
     /// A server that has been ready for so long knows all that was committed before its start.
     static let catchUpMilliseconds: Int64 = 3_000

@@ -12,7 +12,8 @@ import StateMachine
 struct UnpackedSnapshot {
     let source: RestoreSource
     let byteCount: Int
-    /// Of another server's: "COUNT KIND" for each kind of record that Roost does not take.
+    /// What an import of another server's snapshot left out, as "COUNT KIND" for each kind of
+    /// record.
     private(set) var leftOut: [String] = []
     private(set) var warnings: [String] = []
     /// Keeps the state open.
@@ -43,7 +44,7 @@ struct UnpackedSnapshot {
         try FileSystem.remove(place.archive)
     }
 
-    /// Nil if it is no snapshot of Roost.
+    /// The archive's head; nil if the file is not a snapshot of Roost.
     private static func headOfOwn(_ path: String) throws -> ArchiveHead? {
         do { return try BackupFile(path).describe() } catch {
             guard case .foreign = error else { throw error }

@@ -20,7 +20,7 @@ package struct CollectedMetrics: Sendable {
     var status: ReplicaStatus
     /// Raft's status at its last tick.
     var raft: RaftMetrics?
-    /// Monotonic milliseconds.
+    /// When the metrics were collected, in monotonic milliseconds.
     var now: Int64
     /// When the server started; the process may be older.
     var startedAt: Int64
@@ -29,9 +29,9 @@ package struct CollectedMetrics: Sendable {
     var state: StateMetrics?
     var storage: StorageMetrics
     var process: ProcessResources
-    /// From swift-metrics.
+    /// The metrics that were recorded through swift-metrics.
     var registered: [Metric]
-    /// For labels.
+    /// Finds a member's name for the label `peer`.
     var memberName: @Sendable (NodeID) -> String
 
     /// Adds the values of `counters` and of the process to those that are given.
@@ -92,7 +92,7 @@ struct ThreadMetrics: Sendable {
     var applyLoads: Distribution
     var lastRestoreMicroseconds: Int64
 
-    /// Of the log, in any role.
+    /// The durations of the log's writes, as leader and as follower.
     var commits: Distribution {
         var all = dispatches
         all.merge(stores)

@@ -28,7 +28,7 @@ package actor MetricsCollector: Service {
 
     private let source: Source
     private let logger: Logger
-    /// At the start of the current interval.
+    /// The metrics' values at the start of the current interval.
     private var before: [Metric] = []
     private var began: Int64
     /// The last complete interval.
@@ -77,7 +77,7 @@ package actor MetricsCollector: Service {
 
     // MARK: Responses
 
-    /// Those of the process alone, under the names that all Prometheus clients use.
+    /// The process's resource metrics, under the names that all Prometheus clients use.
     package static func processMetrics() -> [Metric] { ProcessResources.current().metrics }
 
     package func collected() async throws -> CollectedMetrics { try await source(false) }

@@ -38,7 +38,7 @@ extension CollectedMetrics {
         return reach
     }
 
-    /// For `Overview.counts`.
+    /// The numbers of objects in the state, for `Overview.counts`.
     package var stateCounts: [(name: String, count: UInt64)] {
         guard let state else { return [] }
         let (summary, catalog) = (state.summary, state.catalog)

@@ -33,7 +33,7 @@ package final class AdminPorts: Service {
         listeners.reduce([:]) { $0.merging($1.addresses) { first, _ in first } }
     }
 
-    /// Nil if both ports are off.
+    /// Binds the AdminServer's port and the metrics port. Returns nil if both ports are off.
     package init?(_ configuration: ServerConfiguration, logger: Logger) async throws {
         let (settings, hosts) = (configuration.settings, configuration.clientAddresses)
         let (admin, metrics) = (
@@ -132,7 +132,7 @@ package final class AdminPorts: Service {
         }
     }
 
-    /// Until shutdown, which comes before the clients' event loops end.
+    /// Serves until shutdown, which comes before the clients' event loops end.
     package func run(until shutdown: Shutdown) async throws {
         try await shutdown.wait()
         for listener in listeners { try await listener.close() }

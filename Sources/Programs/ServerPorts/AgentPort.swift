@@ -11,12 +11,12 @@ import TransportSecurity
 /// The peer port, as agents use it.
 package struct AgentPort: Sendable {
     private let handOver: AgentHandOver
-    /// Nil if it serves none.
+    /// How the peer port admits agents; nil if it serves none.
     private let admission: AgentPortPolicy?
     private let proven: HTTPPortPolicy
     private let certified: HTTPPortPolicy
     private let unproven: HTTPPortPolicy
-    /// Of its own, so that the other programs of a machine cannot lock its agent out.
+    /// A separate connection limit, so that a machine's other programs cannot lock its agent out.
     private let limiter: ConnectionLimiter
     private let gate = ConsulFrontEnd.makeProbeGate()
 

@@ -10,7 +10,7 @@ import TransportSecurity
 
 /// Drains the connections of one protocol at shutdown.
 struct ConnectionDrainer: Sendable {
-    /// Has every connection finish its pending requests, then close.
+    /// Makes every connection finish its pending requests, then close.
     let retire: @Sendable () async throws -> Void
     let remains: @Sendable () async throws -> Bool
 
@@ -27,13 +27,13 @@ struct ConnectionDrainer: Sendable {
 /// A port or Unix socket for clients.
 struct ListenerEndpoint: Sendable {
     struct Port: Sendable {
-        /// Its name in error texts.
+        /// The port's name in error messages.
         let title: String
-        /// A list with commas.
+        /// The addresses to bind, separated by commas.
         let hosts: String
         let number: Int
         var security: TLSPortPolicy?
-        /// Nil: only TCP.
+        /// The settings of the port's UDP socket; nil if it serves only TCP.
         var datagrams: DatagramSocket.Settings?
     }
 
@@ -42,9 +42,9 @@ struct ListenerEndpoint: Sendable {
         case socket(UnixSocket)
     }
 
-    /// In log fields.
+    /// The endpoint's name in log fields.
     let name: String
-    /// Nil if the endpoint is off.
+    /// The port or Unix socket to bind; nil if the endpoint is off.
     let place: Place?
 
     init(
@@ -179,7 +179,7 @@ package struct Listener: Service {
             .childChannelOption(.tcpOption(keepInterval), value: PortLimits.keepAliveSeconds)
     }
 
-    /// Nil if the endpoint is off, or a Unix socket.
+    /// An endpoint's bound port; nil if the endpoint is off, or a Unix socket.
     package func port(_ name: String) -> Int? { ports[name]?.number }
 
     /// Starts to accept connections.

@@ -13,12 +13,12 @@ package import TransportSecurity
 /// TLS of all ports of a node.
 package struct Security: Sendable {
     package let peers: PeerSecurity
-    /// Nil if the peer port serves no agents.
+    /// How the peer port admits agents; nil if it serves none.
     let agents: AgentPortPolicy?
-    /// Nil if the port is off.
+    /// The TLS policy of the HTTPS port; nil if the port is off.
     let https: TLSPortPolicy?
     let zooKeeper: TLSPortPolicy?
-    /// Of the plain port, if it also serves TLS.
+    /// The TLS policy of ZooKeeper's plain port, if that also serves TLS.
     let zooKeeperUnified: TLSPortPolicy?
     /// Reloads the certificate files.
     package let credentialStore: CredentialStore?
@@ -135,7 +135,7 @@ package struct Security: Sendable {
 
     /// Warns if other users can read the data directory. Its files are private in any case.
     package static func checkPrivacy(of directory: String, logger: Logger) {
-        // Whoever uses the directory reports its errors.
+        // An error is ignored here, since the code that uses the directory reports it.
         guard let status = try? FileSystem.status(directory), status.isOpenToOthers else { return }
         logger.warning(
             "data directory is readable by other users; run chmod 700",

@@ -9,7 +9,7 @@ import Synchronization
 /// A server's default, DNS and recovery tokens, from its configuration and /v1/agent/token/.
 package final class ServerTokens: Sendable {
     private let directory: String
-    /// Held while the file is read or written, so no event loop takes it.
+    /// The lock is held while the file is read or written, so no event loop may take it.
     private let store = Mutex(TokenStore())
     private let published = Mutex(AgentTokens())
 
@@ -23,7 +23,7 @@ package final class ServerTokens: Sendable {
     package var dns: @Sendable () -> ByteString { { self.published.withLock { $0.dns } } }
     package var recovery: @Sendable () -> ByteString { { self.published.withLock { $0.recovery } } }
 
-    /// For the start and each reload.
+    /// Loads the configured and the persisted tokens, at the start and at each reload.
     package func load(_ settings: ResolvedSettings) throws(ConfigurationError) {
         var configured = AgentTokens(fallback: ByteString(settings.text(.aclDefaultToken)))
         configured.dns = ByteString(settings.text(.aclDnsToken))

@@ -28,7 +28,7 @@ typealias ACLField = (label: String, value: String?)
 
 /// A token, policy or role in Consul's API.
 protocol ACLObject: Codable {
-    /// As paths and messages name it.
+    /// The object's kind, as paths and messages name it.
     static var kind: String { get }
     /// Prints it for people.
     func show()

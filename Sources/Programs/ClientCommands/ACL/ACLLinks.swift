@@ -17,7 +17,7 @@ struct ACLLinks: Codable {
         case templates = "TemplatedPolicies"
     }
 
-    /// For a table's cell: the policies, then the others with their kinds.
+    /// The links as one cell of a table: the policies, then the others with their kinds.
     var summary: String {
         let kinds: [(prefix: String, links: [String])] = [
             ("", Self.texts(policies)), ("role:", Self.texts(roles)),
@@ -58,7 +58,7 @@ struct ACLLinks: Codable {
 /// A token or role without its links.
 protocol LinkHolder: Codable {
     static var kind: String { get }
-    /// Its lines for people, with those of its links among them.
+    /// The object's lines in text output, with those of its links among them.
     func fields(with links: [ACLField]) -> [ACLField]
 }
 
@@ -90,7 +90,7 @@ struct Linked<Own: LinkHolder>: ACLObject {
 // MARK: One link
 
 protocol ACLLink: Codable, ExpressibleByArgument, Sendable {
-    /// As its option takes it.
+    /// The link in the form that its command-line option takes.
     var text: String { get }
     /// Whether this link of the command line means one that the server has.
     func names(_ stored: Self) -> Bool
@@ -107,7 +107,7 @@ extension ACLLink {
     }
 }
 
-/// To a policy or role.
+/// A link to a policy or role.
 struct NamedLink: ACLLink {
     var id: String?
     var name: String?
@@ -172,7 +172,7 @@ struct NodeIdentity: ACLLink {
 struct TemplatedPolicy: ACLLink {
     var template: String
     var variables: [String: String]?
-    /// No option sets them, but an update keeps them.
+    /// No option sets the datacenters, but an update must keep them.
     var datacenters: [String]?
 
     enum CodingKeys: String, CodingKey {

@@ -25,7 +25,7 @@ struct PolicyDescription: ACLObject {
     var id = ""
     var name: String
     var description: String?
-    /// Missing in lists.
+    /// The policy's rules, which lists leave out.
     var rules: String?
     var datacenters: [String]?
     var createIndex: UInt64?
@@ -68,13 +68,13 @@ struct RulesArgument: ExpressibleByArgument {
 
     init(argument: String) { self.argument = argument }
 
-    /// Nil: the argument is the text.
+    /// The file to read the rules from; nil if the argument is the rules' text.
     private var file: String? {
         if argument == "-" { return "stdin" }
         return argument.hasPrefix("@") ? String(argument.dropFirst()) : nil
     }
 
-    /// For errors, which name a line of the text.
+    /// Where the rules come from, for error messages that name a line of them.
     var origin: String { file.map { " from \($0)" } ?? "" }
 
     func text() throws(CommandFailure) -> String {

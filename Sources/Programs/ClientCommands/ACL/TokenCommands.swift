@@ -24,12 +24,12 @@ typealias TokenDescription = Linked<TokenFields>
 
 struct TokenFields: LinkHolder {
     var accessor = ""
-    /// Missing in lists.
+    /// The token's secret, which lists leave out.
     var secret: String?
     var description: String?
     var isLocal: Bool?
     var authMethod: String?
-    /// Only sent.
+    /// The token's `ExpirationTTL`. It is sent to create a token, and responses do not have it.
     var lifetime: String?
     var expirationTime: String?
     var createTime: String?

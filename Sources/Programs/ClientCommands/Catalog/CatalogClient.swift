@@ -4,7 +4,7 @@ import RoostClient
 /// are put together from Consul's API, with a request for each service.
 struct CatalogClient {
     let client: ConsulClient
-    /// Rows of other health may be left out; empty: none.
+    /// The healths that are wanted; empty means all. Other rows may be left out.
     var health: [Health] = []
 
     func services() async throws(CommandFailure) -> [ServiceRow] {
@@ -68,7 +68,7 @@ struct CatalogClient {
         wanted == nil || name?.lowercased() == wanted?.lowercased()
     }
 
-    /// Nil if the server has no pages.
+    /// Reads all pages of a list. Returns nil if the server lacks Roost's paged routes.
     private func pages<Item: Decodable>(
         _ list: String,
         service: String? = nil,

@@ -1,7 +1,7 @@
 import ArgumentParser
 import RoostClient
 
-/// The worst first.
+/// The states of health, from worst to best.
 enum Health: String, Codable, CaseIterable, Comparable, ExpressibleByArgument {
     case critical, warning, maintenance, passing
 
@@ -9,7 +9,7 @@ enum Health: String, Codable, CaseIterable, Comparable, ExpressibleByArgument {
 
     static func < (left: Health, right: Health) -> Bool { left.rank < right.rank }
 
-    /// Of a node or an instance. Maintenance hides what else fails.
+    /// The worst health among the checks of a node or instance. Maintenance overrides all others.
     init(of checks: [CheckRecord]) {
         let all = checks.map(\.health)
         self = all.contains(.maintenance) ? .maintenance : all.min() ?? .passing
@@ -38,7 +38,7 @@ struct HealthCounts: Codable, Equatable {
         passing = all.count { $0 == .passing }
     }
 
-    /// "1 critical, 2 passing"
+    /// The counts as text, such as "1 critical, 2 passing".
     var text: String {
         let parts = zip([critical, warning, maintenance, passing], Health.allCases)
             .filter { $0.0 > 0 }.map { "\($0.0) \($0.1.rawValue)" }

@@ -113,7 +113,7 @@ struct CheckRow: CatalogRow, Decodable {
 
     init(_ check: CheckRecord) { self.check = check }
 
-    /// From an item of /v1/roost/checks.
+    /// Decodes an item of /v1/roost/checks.
     init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
         check = try container.decode(CheckRecord.self, forKey: .check)

@@ -50,7 +50,8 @@ package struct ClientSecurity: ParsableArguments {
         package var verifies = true
     }
 
-    /// For a command. A directory of CAs alone does not make an agent use TLS.
+    /// A command's settings, which also honour CONSUL_CAPATH. A directory of CAs alone does not
+    /// make an agent use TLS.
     package func resolved(forCommand environment: [String: String]) throws(CommandFailure)
         -> Settings
     {

@@ -14,7 +14,8 @@ package struct ConsulClient: Sendable {
     package typealias Response = APIResponse
 
     package var endpoint: ServerEndpoint
-    /// Nil: responses are taken at their word, as the `consul` command line takes them.
+    /// Collects what the responses reveal, to explain an empty result. The `consul` command line
+    /// has none, and takes responses at face value.
     var inquiry: Inquiry?
 
     package static let timeoutSeconds: Int64 = 60

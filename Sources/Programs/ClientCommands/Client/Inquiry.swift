@@ -25,7 +25,7 @@ final class Inquiry: Sendable {
         var needsExplanation: Bool { hasMissed && !hasFound && !isExplained }
     }
 
-    /// Nil if the command is about no key or znode.
+    /// The key or znode that the command is about, if any.
     let sought: SoughtName?
     private let state = Mutex(Evidence())
 
@@ -55,7 +55,7 @@ final class Inquiry: Sendable {
         let hasNoRows = !path.hasPrefix("/v1/roost/znode") && Self.hasNoRows(response.body)
         let isKeyList = query.contains { $0.0 == "recurse" || $0.0 == "keys" }
         state.withLock { evidence in
-            // That of a single key is denied openly.
+            // A single key's history is denied with an error, and never filtered silently.
             if path == "/v1/roost/history", query.first?.0 != "key" {
                 evidence.isFromHistory = true
             }
@@ -125,7 +125,7 @@ extension ConsulClient {
         inquiry?.close()
     }
 
-    /// For output that may be empty only because ACLs hide it.
+    /// The hint for output that may be empty only because ACLs hide it.
     static let tokenHint =
         "no token was given, so ACLs may hide what there is; use --token-file or CONSUL_HTTP_TOKEN"
 

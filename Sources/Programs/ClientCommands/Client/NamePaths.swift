@@ -5,7 +5,7 @@ import RoostClient
 /// Names in a URL's path. Servers redirect a path with `//`, `.` or `..` to that of another name,
 /// and refuse one with unprintable characters.
 extension ConsulClient {
-    /// Nil if no path leads to this name.
+    /// The URL path for a name; nil if no path can express the name exactly.
     package static func exactPath(_ route: String, _ name: String) -> String? {
         let path = route + APIRequest.escaped(name)
         return isExact(path) ? path : nil
@@ -17,7 +17,7 @@ extension ConsulClient {
 
     static func hasExactPath(key: String) -> Bool { exactPath(APIRequest.keyRoute, key) != nil }
 
-    /// For what has no other way than its path.
+    /// Throws if the path cannot express the name. It guards requests with no other way to name it.
     static func requireExactPath(of request: APIRequest, name: String) throws(CommandFailure) {
         guard isExact(request.path) else {
             throw .configuration(

@@ -59,7 +59,7 @@ package struct SoughtName {
         return "\(other.isZnode ? "znode" : "kv") \(verb) \(name)"
     }
 
-    /// As one word of a shell.
+    /// Quotes a name, if necessary, so that a shell reads it as one word.
     package static func quoted(_ name: String) -> String {
         let isPlain = name.allSatisfy { $0.isLetter || $0.isNumber || "/._-:".contains($0) }
         return isPlain ? name : "'" + name.replacing("'", with: #"'\''"#) + "'"

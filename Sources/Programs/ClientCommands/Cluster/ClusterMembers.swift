@@ -17,10 +17,11 @@ struct Member: Codable {
     /// The cluster levels that it can apply; 0 if it is not connected, nil from older servers.
     var levelMin: UInt64?
     var levelMax: UInt64?
-    /// Nil from older servers.
+    /// The member's health, which older servers do not report.
     var health: String?
 
-    /// Only a leader knows how far the others are, and only of those that it has heard.
+    /// The member's row in the table. Only a leader knows the others' progress, and only if it has
+    /// heard from them.
     fileprivate func cells(hasLeader: Bool) -> [String] {
         let isSilent = health == "unreachable"
         let isHeard = state != "unknown" && !(isSilent && match == 0)
@@ -66,13 +67,13 @@ struct ClusterMembers: Codable {
     var viewer: String
     var commit: UInt64
     var last: UInt64
-    /// Nil from older servers.
+    /// The cluster's level, which older servers do not report.
     var level: UInt64?
-    /// Hexadecimal; empty below level 3, and nil from older servers.
+    /// The cluster's ID in hexadecimal; empty below level 3, and nil from older servers.
     var clusterID: String?
     var members: [Member]
 
-    /// With a header row.
+    /// The members' table, including its header row.
     var table: [[String]] {
         let names = [
             "ID", "NAME", "ADDRESS", "ROLE", "STATE", "MATCH", "LAG", "CONTACT", "DATA", "EQUAL",

@@ -37,7 +37,7 @@ struct NodeReport: Encodable {
         }
     }
 
-    /// From the server's metrics.
+    /// Figures taken from the server's metrics.
     struct Figures: Encodable {
         var role: String?
         var term: Double?
@@ -133,7 +133,8 @@ struct NodeReport: Encodable {
         }
     }
 
-    /// Nil after any failure: Consul, older servers and some tokens have no overview.
+    /// Reads the overview. Any failure gives nil, since Consul and older servers have none, and
+    /// some tokens may not read it.
     private static func overview(_ client: ConsulClient) async -> Overview? {
         let what = "reading the overview"
         guard let response = try? await client.send(.get, "/v1/roost/overview", what: what) else {

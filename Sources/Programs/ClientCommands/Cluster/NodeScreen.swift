@@ -32,7 +32,7 @@ struct NodeScreen {
         return lines
     }
 
-    /// For text from the server that has no colour.
+    /// A row of uncoloured text from the server, with unprintable characters escaped.
     private func row(_ name: String, plain text: String) -> String {
         row(name, PrintableText.escaping(text))
     }
@@ -85,7 +85,7 @@ struct NodeScreen {
 
     private func count(_ value: Double?) -> String { value.map { "\(Int($0))" } ?? "?" }
 
-    /// "1 key", "2 keys"
+    /// Formats a count, such as "1 key" or "2 keys".
     private func count(_ value: Double?, _ one: String, _ many: String) -> String {
         "\(count(value)) \(value == 1 ? one : many)"
     }

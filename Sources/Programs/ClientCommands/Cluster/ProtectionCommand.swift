@@ -31,7 +31,7 @@ struct ProtectionCommand: AsyncParsableCommand {
     var zookeeperAuth: LowerAuthentication?
     @OptionGroup var options: ClientOptions
 
-    /// Of the cluster, or of one of its `servers`.
+    /// The protection of the cluster, or of one of its `servers`.
     private struct Report: Codable {
         var name: String?
         var acls: String

@@ -68,7 +68,7 @@ struct Rates: Encodable {
 }
 
 extension ConsulClient {
-    /// Nil if the server has no Prometheus metrics, or refuses access to them.
+    /// Reads the Prometheus metrics; returns nil if the server has none or refuses access.
     func scrape() async throws(CommandFailure) -> Scrape? {
         do throws(CommandFailure) {
             let response = try await send(

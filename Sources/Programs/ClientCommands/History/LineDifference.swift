@@ -2,7 +2,7 @@
 struct LineDifference {
     private struct Line {
         var mark: Character
-        /// With its line break, if it has one.
+        /// The line, with its line break, if it has one.
         var bytes: ArraySlice<UInt8>
     }
 
@@ -55,7 +55,7 @@ struct LineDifference {
         }
     }
 
-    /// Empty if the texts are equal.
+    /// The lines of a unified diff; empty if the texts are equal.
     var unified: [String] {
         var text: [String] = []
         var (oldCount, newCount, end) = (0, 0, 0)

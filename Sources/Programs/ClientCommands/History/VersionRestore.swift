@@ -112,7 +112,7 @@ struct VersionRestore {
             lock.flags = current.flags
             isWritten = try await client.transact([check, lock], what: what) != nil
         } else if ConsulClient.hasExactPath(key: key) {
-            // It takes longer values than a transaction does.
+            // A plain PUT takes longer values than a transaction does.
             let put = APIRequest.putKey(key, value: value, flags: flags, ifIndex: expected)
             isWritten = try await client.send(put).text == "true"
         } else {

@@ -5,7 +5,7 @@ import Platform
 
 /// An export that can be read twice: once to check it, once to write it.
 package final class ImportSource {
-    /// For messages.
+    /// The source's name in messages.
     let name: String
     private let file: File
     private let byteCount: Int

@@ -209,7 +209,7 @@ package enum ValueSource {
         return Array(words[..<index] + words[(index + 1)...]) + ["--", words[index]]
     }
 
-    /// Without the argument the value is empty, also if something is piped in.
+    /// The value of an optional argument. Without one it is empty, even if something is piped in.
     package static func bytes(ofOptional argument: String?) throws(CommandFailure) -> Data {
         if let argument { return try bytes(of: argument) }
         if isatty(STDIN_FILENO) == 0, lseek(STDIN_FILENO, 0, SEEK_CUR) < 0 {

@@ -51,7 +51,8 @@ package struct KeyExport: AsyncParsableCommand {
 
     private var what: String { "exporting '\(prefix)'" }
 
-    /// Nil if there are no keys. The response may have more than the wanted ones.
+    /// Starts reading the keys; returns nil if there are no keys. The response may have more than
+    /// the wanted ones.
     private func open(_ client: ConsulClient) async throws -> ConsulClient.StreamedResponse? {
         let read = APIRequest.readKeys(KeyName(prefix).prefixOfBothForms, isPrefix: true)
         do throws(CommandFailure) { return try await client.stream(read.named(what)) } catch {

@@ -42,7 +42,7 @@ struct KeyImport: AsyncParsableCommand {
 /// Checks the keys of an export, and sets them.
 package struct ImportJob {
     package let source: ImportSource
-    /// Empty, or with a slash at its end.
+    /// The folder to import into. It is empty or ends in a slash.
     private let folder: String
     /// Whether an odd name gets its clean form, as by Consul's command, or is kept.
     private let cleansNames: Bool
@@ -80,7 +80,7 @@ package struct ImportJob {
     package func check(for client: ConsulClient) async throws -> Int {
         var count = 0
         var longest = (key: "", bytes: 0)
-        // Among the keys that no path leads to.
+        // The longest of the keys that need a transaction, since no path leads to them.
         var longestTransaction = (key: "", bytes: 0)
         // The given name of each clean one that differs from it.
         var renamed: [ByteString: ByteString] = [:]
@@ -118,7 +118,8 @@ package struct ImportJob {
         return count
     }
 
-    /// Of two entries that get one name, the later would replace the earlier without a word.
+    /// Throws if two entries would get the same name, since the later would silently replace the
+    /// earlier.
     private func refuseCollisions(with renamed: [ByteString: ByteString]) async throws {
         guard !renamed.isEmpty else { return }
         try await source.forEachEntry(as: "compared") { given in
@@ -167,7 +168,7 @@ extension ConsulClient {
         }
     }
 
-    /// Nil if the server does not tell this token.
+    /// Reads the server's limits; returns nil if it does not show them to this token.
     fileprivate func limits() async throws(CommandFailure) -> AgentSettings? {
         let what = "reading the server's limits"
         let response = try await send(.get, "/v1/agent/self", what: what, accepted: [403, 404])

@@ -10,7 +10,7 @@ import RoostClient
 /// those, since `app/$UNSET/` must not delete `app/`. All other characters are the name's own.
 package struct KeyName {
     package let written: String
-    /// Nil if `..` leads out of the keys, to another route.
+    /// The name after its path was cleaned; nil if `..` leads out of the keys, to another route.
     private let cleaned: String?
 
     package init(_ text: String) {

@@ -78,7 +78,7 @@ struct LockCommand: AsyncParsableCommand {
         if code != 0 { throw ExitCode(code) }
     }
 
-    /// "500ms", "10s", "5m", "2h"
+    /// Parses a duration, such as "500ms", "10s", "5m" or "2h".
     static func seconds(_ text: String) -> Double? {
         let units = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3_600)]
         for (unit, seconds) in units where text.hasSuffix(unit) {

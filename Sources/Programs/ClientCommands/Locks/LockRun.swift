@@ -13,13 +13,13 @@ package struct LockRun {
         case ended(ProcessEnd)
         /// - Parameter isLast: nobody else has the lock, and its key is deleted.
         case released(isLast: Bool)
-        /// It expires with its session.
+        /// The release has failed. The lock is freed when its session expires.
         case notReleased(what: String, CommandFailure)
     }
 
     package enum Outcome {
         case timedOut
-        /// By a signal, before the command ran.
+        /// A signal arrived before the command ran.
         case interrupted(code: Int32)
         case failed(String)
         case notStarted(SystemError)
@@ -29,7 +29,7 @@ package struct LockRun {
     let client: ConsulClient
     let lock: LockName
     package let command: [[UInt8]]
-    /// Of the session.
+    /// The session's name.
     let title: String
     let report: (Step) -> Void
     package var input = GuardedCommand.Input.inherited
@@ -38,10 +38,10 @@ package struct LockRun {
     package var timeoutSeconds: Double?
     /// See `SessionLease.watch`.
     package var watchRetriesMax: Int?
-    /// Between SIGTERM and SIGKILL.
+    /// The command's time to exit between SIGTERM and SIGKILL.
     var killSeconds = Double(CommandLimits.killMilliseconds) / 1_000
-    /// As `consul lock`: a free lock is taken however short the timeout is, its key has no value,
-    /// and SIGINT and SIGTERM stop the command as a loss does.
+    /// Whether to behave as `consul lock`: a free lock is taken however short the timeout is, its
+    /// key has no value, and SIGINT and SIGTERM stop the command as a loss does.
     package var followsConsul = false
 
     package init(

@@ -27,7 +27,7 @@ struct SessionRecord: Codable {
     var node: String?
     var ttl: String?
     var behavior: String?
-    /// Nanoseconds.
+    /// The lock delay in nanoseconds.
     var lockDelay: Int64?
     var createIndex: UInt64?
     var modifyIndex: UInt64?

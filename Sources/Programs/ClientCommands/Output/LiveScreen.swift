@@ -25,7 +25,7 @@ final class LiveScreen {
     private var keys: (any DispatchSourceRead)?
     private var isLeft = false
 
-    /// Nil if stdin or stdout is not a terminal.
+    /// Takes over the terminal. Returns nil if stdin or stdout is not a terminal.
     init?() throws(DiskError) {
         guard Terminal.isOutput, let modes = TerminalModes() else { return nil }
         before = modes

@@ -15,7 +15,7 @@ struct Paint {
 
     static let plain = Paint(isOn: false)
 
-    /// For stdout.
+    /// The colouring for stdout: on for a terminal, unless NO_COLOR or TERM=dumb is set.
     static var output: Paint {
         let environment = ProcessInfo.processInfo.environment
         let isWanted = environment["NO_COLOR"]?.isEmpty ?? true
@@ -31,7 +31,7 @@ struct Paint {
 
 /// Formats numbers for people.
 enum Figure {
-    /// "12.3 MiB"
+    /// Formats a size, such as "12.3 MiB".
     static func bytes(_ count: Double) -> String {
         let units = ["B", "KiB", "MiB", "GiB", "TiB"]
         var (value, unit) = (count, 0)
@@ -42,7 +42,7 @@ enum Figure {
         return unit == 0 ? "\(Int(value)) B" : String(format: "%.1f ", value) + units[unit]
     }
 
-    /// "3d4h", "5m12s"
+    /// Formats a duration, such as "3d4h" or "5m12s".
     static func duration(seconds: Double) -> String {
         let all = Int(max(0, seconds))
         let (days, hours, minutes) = (all / 86_400, all / 3_600 % 24, all / 60 % 60)
@@ -51,14 +51,14 @@ enum Figure {
         return minutes > 0 ? "\(minutes)m\(all % 60)s" : "\(all)s"
     }
 
-    /// "1234", "12.3"
+    /// Formats a rate, such as "1234" or "12.3".
     static func rate(_ value: Double) -> String {
         value >= 100 || value == value.rounded()
             ? "\(Int(value.rounded()))"
             : String(format: "%.1f", value)
     }
 
-    /// "0.4", "123", "1.2k", "45M"
+    /// Formats a number briefly, such as "0.4", "123", "1.2k" or "45M".
     static func compact(_ given: Double) -> String {
         var (value, units) = (given, ["", "k", "M", "G", "T"][...])
         while value >= 999.5, units.count > 1 {

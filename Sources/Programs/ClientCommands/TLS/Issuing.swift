@@ -197,7 +197,8 @@ package struct CertificateOrder {
 }
 
 extension Certificate.SerialNumber {
-    /// With its sign it takes at most the 20 octets that RFC 5280 allows (4.1.2.2).
+    /// A random serial number. With its sign it takes at most the 20 octets that RFC 5280 allows
+    /// (4.1.2.2).
     fileprivate static var random: Self {
         Self(bytes: (0..<19).map { _ in UInt8.random(in: 0...255) })
     }

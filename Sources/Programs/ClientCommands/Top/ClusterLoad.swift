@@ -56,7 +56,8 @@ struct ClusterLoad: Decodable {
         }
     }
 
-    /// Of client, operation and path, one is the row's key, and the others are its busiest.
+    /// One row of the load. One of client, operation and path is its key; the other two name the
+    /// busiest ones for that key.
     struct Row: Codable {
         var client: Client?
         var operation: String?

@@ -130,7 +130,8 @@ struct LoadScreen {
 
     private static func width(of cells: [String]) -> Int { cells.map(\.count).max() ?? 0 }
 
-    /// If the three columns of names do not fit, the last goes, and the others share the room.
+    /// Fits the three columns of names into `room`, if necessary by dropping the last and
+    /// shortening the others.
     private static func fitted(_ columns: [[String]], into room: Int) -> [[String]] {
         let widths = columns.map(width(of:))
         if widths.reduce(4, +) <= room { return columns }
@@ -141,7 +142,7 @@ struct LoadScreen {
         }
     }
 
-    /// Of "IDENTITY at ADDRESS via AGENT", the agent goes first, and then the identity's end.
+    /// Shortens "IDENTITY at ADDRESS via AGENT" by dropping the agent, and then the identity's end.
     static func shortened(client text: String, to width: Int) -> String {
         if text.count <= width { return text }
         var words = text.split(separator: " ")

@@ -57,7 +57,7 @@ struct TopOptions: ParsableArguments {
         return nil
     }
 
-    /// HH:MM:SS
+    /// The local time of day, as HH:MM:SS.
     private static var time: String {
         LocalZone.process.timeOfDay(milliseconds: TimeText.nowMilliseconds)
     }

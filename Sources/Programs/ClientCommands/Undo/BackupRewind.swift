@@ -22,14 +22,16 @@ struct BackupRewind {
     let reversal: Reversal
     let subject: Subject
 
-    /// Its excerpt is cut again when it is written, so that only one is in memory at a time.
+    /// A part of the rewind that fits into one request. Its excerpt is cut again when it is
+    /// written, so that only one is in memory at a time.
     private struct Part {
         let start: ByteString
         let bytesMax: Int
         let preview: ReversalReport
     }
 
-    /// If the server refuses so small an excerpt, the keys that it has now are too many.
+    /// The smallest part to try. If the server refuses even that, the cause is the number of keys
+    /// that it has now.
     private static let partBytesMin = 256 << 10
 
     /// - Parameter empty: an excerpt without items. With it the server checks the rights and tells
@@ -58,7 +60,7 @@ struct BackupRewind {
         )
     }
 
-    /// At least one.
+    /// Splits the source into one or more parts that the server accepts, and previews each.
     private func previews(of source: RewindSource, bytesMax: Int) async throws -> [Part] {
         var (parts, start, bytesMax) = ([Part](), "" as ByteString, bytesMax)
         while true {

@@ -41,7 +41,8 @@ struct DeletionWarning: ParsableArguments {
         }
     }
 
-    /// Consul and older servers have none. A missing right or server is the deletion's to report.
+    /// Asks whether the deletion can be undone, which Consul and older servers cannot say. A
+    /// missing right or server is left for the deletion itself to report.
     private func forecast(_ subject: Subject, _ client: ConsulClient) async -> Forecast? {
         var client = client
         client.inquiry = nil

@@ -88,7 +88,8 @@ struct Reversal {
         )
     }
 
-    /// With --yes nobody has read the preview, so it need not hold if a program keeps writing.
+    /// Carries out the reversal. With --yes nobody has read the preview, so after a conflict it is
+    /// retried, overwriting the newer writes.
     private func commit(_ preview: ReversalReport, _ route: ReversalRoute) async throws
         -> ReversalReport
     {

@@ -13,7 +13,7 @@ struct ReversalReport: Codable {
         var current: String?
         var flags: UInt64?
         var currentFlags: UInt64?
-        /// Of a znode. Each `current` one is there only if it changes.
+        /// A znode's properties. Each `current` field is present only if the property changes.
         var znodeKind: String?
         var currentZnodeKind: String?
         var ttlMilliseconds: Int64?

@@ -7,7 +7,7 @@ struct ReversalRoute {
     private let path: String
     private let query: [(String, String?)]
     private let what: String
-    /// Nil: the server reads its history.
+    /// The excerpt of a backup to rewind to. If it is nil, the server uses its history.
     private var excerpt: Data?
     /// The number of keys or znodes that a report lists.
     var itemsMax = 1

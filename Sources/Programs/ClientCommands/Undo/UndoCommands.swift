@@ -63,7 +63,7 @@ package struct RewindOptions: ParsableArguments {
         if let znode { try ZnodePath(argument: znode).validate() }
     }
 
-    /// To a moment in the history.
+    /// Rewinds to a moment in the history.
     package func rewind(to: String) async throws {
         let reader = MomentReader()
         let moment = try reader.pastPoint(to, option: "--to")
@@ -76,7 +76,7 @@ package struct RewindOptions: ParsableArguments {
         }
     }
 
-    /// To a backup; see `BackupRewind.run`.
+    /// Rewinds to a backup; see `BackupRewind.run`.
     package func rewind(probingWith empty: [UInt8], to open: () throws -> RewindSource) async throws
     {
         try await options.perform { client in

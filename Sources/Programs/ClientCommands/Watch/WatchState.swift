@@ -2,7 +2,8 @@
 /// stream from repeating what the read after its start has shown.
 struct WatchState {
     private struct Seen {
-        /// Several if keys that are not UTF-8 decode to the same text.
+        /// The versions seen under one name. There are several if keys that are not UTF-8 decode to
+        /// the same text.
         var versions: [[UInt64]] = []
         /// The newest index that a read showed; nil once the stream has passed it.
         var readIndex: UInt64?

@@ -15,11 +15,11 @@ struct WatchedChange: Equatable {
 
     var action: Action
     var item: Item
-    /// For a deletion that a read found, the index of that read.
+    /// The change's index. For a deletion that a read found, the index of that read.
     var index: UInt64
     /// The ModifyIndex of each part: a key and a znode have one, an instance several.
     var version: [UInt64] = []
-    /// Base64.
+    /// The value in base64.
     var value: String?
     var instance: InstanceRecord?
 }
@@ -45,7 +45,7 @@ extension WatchedChange {
         self.instance = instance
     }
 
-    /// Nil for kinds and actions of later versions.
+    /// Fails for the kinds and actions that only later versions know.
     init?(_ record: ChangeRecord) {
         let actions: [String: Action] = [
             "set": .set, "create": .created, "acl": .acl, "delete": .deleted,

@@ -4,7 +4,8 @@ import RoostClient
 struct WatchedServer {
     let subject: Subject
     let reads: ConsulClient
-    /// Notices a silent connection, which for a blocking query is usual.
+    /// The client for streams. Unlike `reads`, whose blocking queries are silent for long, it
+    /// treats silence as a failure.
     let streams: ConsulClient
 
     struct Listing {
@@ -23,7 +24,7 @@ struct WatchedServer {
     enum Interruption: Error {
         /// The server keeps no history, or is Consul or an older Roost.
         case unsupported(CommandFailure)
-        /// It does not have the changes after the position.
+        /// The server no longer has the changes after the position.
         case gap(CommandFailure)
     }
 
@@ -46,7 +47,8 @@ struct WatchedServer {
         }
     }
 
-    /// Not one moment's state; the stream that is already open brings what changes meanwhile.
+    /// Lists a subtree znode by znode, so not as of one moment. The stream, which is already open,
+    /// brings what changes meanwhile.
     private func listZnodes(from root: String) async throws -> Listing {
         let znodes = ZnodeClient(client: reads)
         var listing = Listing()

@@ -196,7 +196,7 @@ extension ConsulClient {
     struct ZnodePage: Decodable {
         var index: UInt64
         var nodes: [TreeZnode]
-        /// Empty on the last page.
+        /// The position of the next page; empty on the last page.
         var next: String
 
         enum CodingKeys: String, CodingKey {

@@ -15,7 +15,7 @@ struct ZnodeClient {
         try await read(path).znode
     }
 
-    /// With the index of the state that was read.
+    /// Reads a znode, with the index of the state that was read.
     func read(_ path: String) async throws -> (znode: ZnodeRecord, index: UInt64) {
         let read = APIRequest.readZnode(path)
         let response = try await send(read, for: path)
@@ -24,7 +24,7 @@ struct ZnodeClient {
         )
     }
 
-    /// By their names.
+    /// A znode's children, sorted by name.
     func children(of path: String) async throws -> [ZnodeChild] {
         let children: [ZnodeChild]
         do throws(CommandFailure) {
@@ -95,7 +95,8 @@ struct ZnodeClient {
         _ = try await send(deletion, for: path)
     }
 
-    /// In one write, unless the server is too old for that or the subtree too large.
+    /// Deletes a subtree in one write, unless the server is too old for that or the subtree too
+    /// large.
     func deleteTree(_ path: String) async throws {
         var below: [String] = []
         try await walk(below: path) { child in

@@ -99,7 +99,7 @@ enum ConsulCatalog {
         ConsulOutput.lines(lines)
     }
 
-    /// No failure.
+    /// Reports an empty result, without making the command fail.
     private static func nothing(_ what: String) {
         ConsulOutput.error("No \(what) match the given query - try expanding your search.")
     }

@@ -95,7 +95,7 @@ enum ConsulEvents {
         defer { renewing.cancel() }
         var failure: (any Error)?
         do { try await run(job, in: session, wait: wait, call) } catch { failure = error }
-        // That deletes the keys too. If it fails, the session expires.
+        // Destroying the session deletes its keys too. If it fails, the session expires.
         _ = try? await call.send(.destroySession(session), or: context)
         if let failure { throw failure }
     }

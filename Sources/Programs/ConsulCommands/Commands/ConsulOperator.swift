@@ -91,7 +91,8 @@ enum ConsulOperator {
         return Terminal.lines(of: [names] + rows)
     }
 
-    /// By ID. Where the configuration lacks them, autopilot has them; the table is of use without.
+    /// Each server's last index, by ID, from the Raft configuration or else from autopilot. The
+    /// result may be empty, since the table is useful without it.
     private static func lastIndexes(of servers: [JSONValue], _ call: ConsulCall) async throws
         -> [String: UInt64]
     {

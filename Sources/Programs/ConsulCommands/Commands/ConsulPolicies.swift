@@ -156,7 +156,7 @@ enum ConsulPolicies {
         ])
     }
 
-    /// Of an argument that may name a file, in whichever encoding an editor has saved it.
+    /// The text of an argument that may name a file, in whichever encoding an editor has saved it.
     static func text(of source: String, or context: String) throws(ConsulFailure) -> String {
         let bytes = Array(try ConsulCall.contents(of: source, or: context))
         guard let text = FileText.decode(bytes) else { throw ConsulFailure("\(context)not text") }

@@ -63,8 +63,8 @@ enum ConsulServices {
         return definitions.services.map { renamed($0.fields) }
     }
 
-    /// In lower case and without underscores, which Go's decoder matches. The command's own token
-    /// counts.
+    /// Renames fields to lower case without underscores, which Go's decoder matches. `token` is
+    /// dropped, since the command's own token applies.
     private static func renamed(_ fields: [JSONMember]) -> JSONValue {
         let all = fields.map { field in
             let name = field.name.lowercased().filter { $0 != "_" }

@@ -80,7 +80,7 @@ struct ImportTarget: ParsableArguments {
         dataDir.map(Self.components(of:)) == Self.components(of: source) + ["roost"]
     }
 
-    /// With links resolved as far as the path exists.
+    /// The path's components, with links resolved as far as the path exists.
     private static func components(of path: String) -> [String] {
         var url = URL(fileURLWithPath: path).absoluteURL
         var missing: [String] = []

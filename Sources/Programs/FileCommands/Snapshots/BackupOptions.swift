@@ -16,7 +16,8 @@ struct BackupOptions: ParsableArguments {
         path != "-" && (try? FileSystem.status(path))?.isDirectory == true
     }
 
-    /// On a disk, unlike /tmp; the backups' own volume may be read-only.
+    /// The default folder for temporary files. /tmp may be in memory, and the backups' own volume
+    /// may be read-only.
     static var usualScratch: String { ProcessInfo.processInfo.environment["TMPDIR"] ?? "/var/tmp" }
 
     func validate(for path: String, to point: String? = nil) throws {
@@ -96,9 +97,9 @@ struct BackupOptions: ParsableArguments {
 
 /// A state that a directory of backups has led to, as the original cluster had it.
 struct RebuiltState: Encodable {
-    /// As clients saw it.
+    /// The state's index, as clients saw it.
     let index: UInt64
-    /// The same in the log.
+    /// The log index that corresponds to `index`.
     let entry: UInt64
     let time: String
     let snapshot: String

@@ -7,7 +7,8 @@ import Excerpts
 import Moments
 import StateMachine
 
-/// It is in this module because it can read backups. `RewindOptions` talks to the server.
+/// `roost rewind`. It is in this module because it can read backups. `RewindOptions` talks to the
+/// server.
 struct RewindCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rewind",

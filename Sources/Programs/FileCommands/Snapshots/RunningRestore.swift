@@ -11,7 +11,7 @@ import Synchronization
 package struct RunningRestore: Encodable {
     var file: String
     var verdict = "restored"
-    /// Of the restore; no later response has a lower one.
+    /// The index of the restore; no later response has a lower one.
     var index: UInt64
     /// Kinds of Consul's records that Roost does not take, with their counts.
     var leftOut: [String]

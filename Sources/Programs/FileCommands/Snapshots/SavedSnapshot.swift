@@ -5,7 +5,7 @@ import ClientCommands
 /// must not end the backups that other machines make.
 enum SavedSnapshot {
     case verified(ArchiveHead)
-    /// Only its checksums were compared.
+    /// A snapshot in a newer format, of which only the checksums were verified.
     case newer(ArchiveLabel)
 
     init(verifying path: String, reported: String) throws(CommandFailure) {

@@ -121,7 +121,7 @@ package enum SnapshotFile {
 struct SnapshotWriting: ~Copyable {
     private let file: File
     private let reported: String
-    /// Nil: it is not checked.
+    /// Verifies the archive as it is written; nil if it is not to be checked.
     private var reader: ArchiveReader?
     private(set) var byteCount = 0
     private var syncedBytes = 0
@@ -169,7 +169,8 @@ struct SnapshotWriting: ~Copyable {
         }
     }
 
-    /// As for scheduled backups, a share may lack the call.
+    /// Flushes the file. A network share that does not support that is tolerated, as for scheduled
+    /// backups.
     private func flush() throws(DiskError) {
         do throws(DiskError) { try file.sync() } catch {
             guard error.isUnsupported else { throw error }

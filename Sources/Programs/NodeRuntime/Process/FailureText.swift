@@ -49,7 +49,7 @@ struct FatalExit: Sendable {
         }
     }
 
-    /// For an error of a checkpoint or of the scan.
+    /// Ends the process after an error of a checkpoint or of the scan. Damage restarts it instead.
     func end(stateFailure error: StoreError) -> Never {
         if case .damaged = error { restart("\(error)", isHopeless: false) }
         end(
@@ -58,7 +58,8 @@ struct FatalExit: Sendable {
         )
     }
 
-    /// Only a start rebuilds a damaged state.
+    /// Marks the state as suspect and restarts, since only a start can rebuild it. If `isHopeless`,
+    /// the process exits instead.
     private func restart(_ text: String, isHopeless: Bool) -> Never {
         do { try suspect.write() } catch { end("\(text); failed to mark the state: \(error)") }
         guard !isHopeless else { end(text) }

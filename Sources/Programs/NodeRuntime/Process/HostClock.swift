@@ -13,6 +13,6 @@ package enum HostClock {
         LoopClock(monotonic: monotonic, wall: wall, microseconds: microseconds)
     }
 
-    /// Since 1970.
+    /// The time in milliseconds since 1970.
     package static func wall() -> Int64 { wallMilliseconds() }
 }

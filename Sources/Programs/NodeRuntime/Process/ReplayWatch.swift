@@ -1,7 +1,7 @@
 /// Decides how long a single node waits at its start for its log to be applied.
 struct ReplayWatch {
     private var applied: UInt64
-    /// Monotonic milliseconds.
+    /// When the applied index last advanced, in monotonic milliseconds.
     private var advancedAt: Int64
 
     init(applied: UInt64, at now: Int64) {

@@ -23,7 +23,7 @@ package struct StopSignals: Sendable {
     private let state = State()
     private let stops: AsyncStream<Int32>
     private let repetitions: AsyncStream<Void>
-    /// For one reader; keeps at most one pending signal.
+    /// The SIGHUPs, for a single reader. At most one is kept pending.
     package let hangups: AsyncStream<Void>
 
     /// Returns when the handlers are installed.

@@ -10,7 +10,7 @@ import Synchronization
 /// that waits for the disk. One thread does either, and would ask the disk for one page at a time.
 struct RowPrefetcher {
     private var schedule = PrefetchSchedule()
-    /// Of the threads that have ended.
+    /// The major page faults of the prefetch threads that have ended.
     private var readerFaults = 0
 
     /// Returns when the rows are read. Only the apply thread gets batches that are large enough.
@@ -63,7 +63,8 @@ struct RowPrefetcher {
         readerFaults += work.faults.load(ordering: .relaxed)
     }
 
-    /// Only the first of each entry: applying a multi ends at an operation that fails.
+    /// The rows to prefetch. Only the first few of each entry are taken, since applying a multi
+    /// ends at an operation that fails.
     static func rows(of payloads: some Sequence<[UInt8]>) -> [NamedRow] {
         var rows: [NamedRow] = []
         for payload in payloads {
@@ -93,7 +94,7 @@ struct RowPrefetcher {
 struct PrefetchSchedule {
     private var isWaitingForDisk = false
     private var lastFaults: Int?
-    /// Since `lastFaults`.
+    /// The entries seen since `lastFaults` was sampled.
     private var entriesSeen = 0
 
     /// - Parameter faults: all so far, in applying and prefetching. It costs a system call, and so

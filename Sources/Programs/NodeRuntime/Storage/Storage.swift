@@ -183,10 +183,10 @@ package struct Storage {
         } catch { throw .state(error.description) }
     }
 
-    /// Of the state, as clients see it.
+    /// The last index of the state, as clients see it.
     package var lastIndex: UInt64 { machine.summary.clientIndex }
 
-    /// The cluster's, as far as the state has applied the log.
+    /// The cluster's protection, as far as the state has applied the log.
     package var protection: Protection { machine.summary.protection }
 
     /// Whether the cluster is at a level at which a member can change its name. The state may

@@ -10,7 +10,7 @@ package struct UploadPlace: Sendable {
     package var archive: String { "\(directory)/archive" }
     package var state: String { "\(directory)/state" }
 
-    /// With an empty archive.
+    /// Creates the directory anew, with an empty archive.
     package func create() throws(DiskError) {
         try remove()
         try FileSystem.makeDirectory(directory)

@@ -24,7 +24,7 @@ final class ApplyThread: @unchecked Sendable {
     private var driver: ApplyDriver
     private let state: StateFiles
     private let isStopping = Atomic<Bool>(false)
-    /// Held while tasks are taken and performed.
+    /// The lock that is held while tasks are taken and performed.
     private let turn = Mutex(())
     private var thread: BlockingThread?
 

@@ -115,7 +115,7 @@ package final class ClientLoops: Sendable {
         return turns
     }
 
-    /// Has all loops refuse new requests.
+    /// Makes all loops refuse new requests.
     func refuse() async throws {
         for context in contexts {
             try await context.loop.submit { context.replica.value?.stop() }.get()

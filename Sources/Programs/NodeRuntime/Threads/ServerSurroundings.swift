@@ -186,7 +186,8 @@ final class ServerSurroundings: ReplicaSurroundings {
         }
     }
 
-    /// Without the marker, a restarted node would vote by its short log until a peer tells it more.
+    /// Records on disk that the log has lost acknowledged entries. Without the marker, a restarted
+    /// node would vote by its short log until a peer tells it more.
     private func forgot(upTo position: LogPosition?, last: LogIndex) {
         if let position, !hasForgotten {
             logger.warning(

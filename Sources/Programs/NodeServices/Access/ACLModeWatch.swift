@@ -41,7 +41,7 @@ package actor ACLModeWatch: Service {
         }
     }
 
-    /// For a client.
+    /// Exports a snapshot for a client, checking the protection both before and after the export.
     package nonisolated func snapshot(from exporter: Exporter, isStale: Bool) async
         -> ExportResponse
     {

@@ -7,7 +7,7 @@ import Platform
 package struct BootstrapReset: Sendable {
     private let path: String
     private let logger: Logger
-    /// Any client can have the file read.
+    /// Limits the warnings, since any client can cause the file to be read.
     private let limiter = LogRateLimiter()
 
     private static let bytesMax = 4_096
@@ -17,7 +17,7 @@ package struct BootstrapReset: Sendable {
         self.logger = logger
     }
 
-    /// 0: there is none.
+    /// The reset index in the file; 0 if the file is missing or invalid.
     package func index() -> UInt64 {
         let reason: String
         do throws(DiskError) {

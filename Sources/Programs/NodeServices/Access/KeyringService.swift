@@ -31,7 +31,7 @@ package final class KeyringService: Service, Sendable {
 
     private struct State {
         var relay = KeyRelay()
-        /// By the agent's name.
+        /// The polls that wait for an order, by the agent's name.
         var waiting: [String: WaitingPoll] = [:]
         var isStopping = false
     }
@@ -106,7 +106,7 @@ package final class KeyringService: Service, Sendable {
         answerPolls()
     }
 
-    /// False if it was cancelled.
+    /// Sleeps, and returns false if the task was cancelled.
     @discardableResult
     private static func pause(_ milliseconds: Int64) async -> Bool {
         (try? await Task.sleep(for: .milliseconds(milliseconds))) != nil

@@ -8,7 +8,7 @@ package import Settings
 
 /// A server's audit log and rate limits, with their metrics.
 package struct RequestControls: Sendable {
-    /// Nil: off.
+    /// The audit log; nil if auditing is off.
     package let audit: AuditLog?
     package let rates: RequestRateLimiter
 

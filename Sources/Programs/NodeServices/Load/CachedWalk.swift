@@ -47,7 +47,8 @@ actor CachedWalk<Walk: StateWalk> {
         running = nil
     }
 
-    /// Nil if the workers are too busy, or the state cannot be read.
+    /// Advances the walk on a worker. Returns nil if the workers are too busy, or the state cannot
+    /// be read.
     private func advanced(_ walk: Walk) async -> Walk? {
         let (loops, loop) = (loops, loops.contexts[0].loop)
         let promise = loop.makePromise(of: Walk?.self)

@@ -24,7 +24,7 @@ package actor LoadCollector: Service {
     private var end = HostClock.wall()
     private let sizes: CachedWalk<SubtreeSizes>
     private let ephemerals: CachedWalk<EphemeralCounts>
-    /// Nil until a report needs them in this tick.
+    /// The task that counts what clients hold; nil until a report needs that in this tick.
     private var holdings: Task<(all: ClientHoldings, isCounting: Bool), Never>?
     private var isStopped = false
     private var lines = LogLineLimiter(linesMax: 1, milliseconds: LoadLimits.logMilliseconds)
@@ -56,7 +56,8 @@ package actor LoadCollector: Service {
         _ = await holdings?.value
     }
 
-    /// Without users and tokens, which not every reader of the log or the overview may see.
+    /// The names of the clients that are held back, without users and tokens, which not every
+    /// reader of the log or the overview may see.
     var heldClients: [String] {
         history.held.clients.prefix(LoadLimits.namedClientsMax).map { $0.anonymous.name() }
     }

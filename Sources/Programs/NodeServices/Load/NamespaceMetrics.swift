@@ -37,7 +37,8 @@ package final class NamespaceMetrics: Sendable {
         report.otherNamespaces = figures(current.rest)
     }
 
-    /// Only one task calls it. An interval in which the state cannot be read is not counted.
+    /// Adds an interval's load. Only one task may call this. An interval in which the state cannot
+    /// be read is not counted.
     func add(_ loops: [LoopLoad], state: StateSource) {
         var next = counts.withLock { $0 }
         try? state.read { view throws(StateError) in

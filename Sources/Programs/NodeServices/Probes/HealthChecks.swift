@@ -15,7 +15,7 @@ package struct HealthInputs {
 }
 
 extension HealthInputs {
-    /// Of a node whose threads have not started.
+    /// The inputs of a node whose threads have not started.
     package init(waiting status: ReplicaStatus, now: Int64) {
         self.init(now: now, replicaTurnedAt: nil, loopsTurnedAt: now, status: status)
     }
@@ -34,8 +34,8 @@ enum HealthCheck: String, CaseIterable {
     case caughtUp = "caught-up"
     case disk
 
-    /// Only what a restart may help, since a node that is not live is restarted; with a long
-    /// timeout, because the disk may have stalled.
+    /// The liveness checks. A node that fails them is restarted, so they cover only what a restart
+    /// may fix. Their timeout is long, because the disk may have stalled.
     static let live: [HealthCheck] = [.ping, .replica, .eventLoops]
     static let ready = allCases
 
@@ -110,7 +110,7 @@ package enum HealthReport {
         return query.isVerbose ? text(200, lines + ["\(kind) check passed"]) : .ok
     }
 
-    /// For a query that names one check.
+    /// Responds to a query that names one check.
     private static func respond(
         _ query: HealthQuery,
         among all: [HealthCheck],

@@ -29,7 +29,7 @@ package final class NodeStatusService: Sendable {
 
     private struct PendingReset {
         var task: Scheduled<Void>
-        /// Monotonic milliseconds.
+        /// When the reset is due, in monotonic milliseconds.
         var due: Int64
     }
 
@@ -66,7 +66,7 @@ package final class NodeStatusService: Sendable {
             loopsTurnedAt: engine.loops.ranAt,
             status: engine.sharedStatus.current
         )
-        // Not while only growing fails: writes are accepted then, and are what ends that state.
+        // A log that merely cannot grow is not full: writes are accepted then, and end that state.
         inputs.isLogFull = counters.slots.room != .normal
         inputs.isStateFull = counters.isStateFull.load(ordering: .relaxed)
         return inputs

@@ -99,7 +99,7 @@ package actor OverviewCollector {
         return overview
     }
 
-    /// By the members' numbers.
+    /// Collects each member's own report, keyed by its number.
     private func reports(_ status: ReplicaStatus) async -> [UInt64: AdminResponse] {
         let (admin, own) = (engine.admin, status.node)
         return await ClusterAdmin.responses(

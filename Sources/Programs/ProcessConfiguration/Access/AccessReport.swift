@@ -38,7 +38,7 @@ package struct AccessReport {
     private var settings: ResolvedSettings { configuration.settings }
     private var isAgent: Bool { configuration.role == .agent }
 
-    /// Nil if the port is closed.
+    /// A port's address, and from where it can be reached; nil if the port is closed.
     private func place(of port: PortAccess.Port) -> (address: String, reach: PortRules.Reach)? {
         guard !isAgent || [.http, .https, .socket, .dns].contains(port) else { return nil }
         let all = configuration.clientAddresses

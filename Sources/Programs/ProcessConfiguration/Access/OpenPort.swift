@@ -5,7 +5,7 @@ import Settings
 /// A port that gives a stranger what the ports of the data's own protocol withhold.
 package struct OpenPort: Sendable {
     let port: PortAccess.Port
-    /// With what to do about it.
+    /// The warning, including what to do about it.
     package let text: String
 
     private static let ofHTTP: [PortAccess.Port] = [.http, .https, .socket]

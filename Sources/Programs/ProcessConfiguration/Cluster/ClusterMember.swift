@@ -9,7 +9,7 @@ package struct ClusterMember: Hashable, Sendable {
     package var name: String
     package var address: HostPort
 
-    /// As `--cluster` has them.
+    /// Formats members in the syntax of `--cluster`.
     static func text(_ members: [ClusterMember]) -> String {
         members.map { "\($0.name)=\($0.address.text)" }.joined(separator: ",")
     }

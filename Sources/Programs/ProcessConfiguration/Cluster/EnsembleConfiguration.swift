@@ -10,7 +10,7 @@ extension ServerConfiguration {
         MemberPolicy(settings, hasConsulFiles: replacesConsul)
     }
 
-    /// Nil unless reconfigs are enabled.
+    /// The settings for ZooKeeper's `reconfig`; nil unless it is enabled.
     package func reconfig(through admin: ClusterAdmin) -> ReconfigSettings? {
         guard ensemble.isReconfigEnabled else { return nil }
         return ReconfigSettings(

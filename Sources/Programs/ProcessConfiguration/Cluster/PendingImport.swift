@@ -25,7 +25,7 @@ extension ServerConfiguration {
         throw .file(path: source.isEmpty ? dataDirectory : source, reason: reason)
     }
 
-    /// As one word of a shell.
+    /// Quotes a path, if necessary, so that a shell reads it as one word.
     func quoted(_ path: String) -> String {
         let isPlain = path.allSatisfy { $0.isLetter || $0.isNumber || "/._-".contains($0) }
         return isPlain ? path : "'\(path.replacing("'", with: "'\\''"))'"

@@ -13,7 +13,7 @@ package struct HTTPConfiguration: Sendable {
     package var writers: [IPNetwork] = []
     /// Serves the API beside the ports; nil: none.
     package var socket: UnixSocket?
-    /// Nil: the console is off.
+    /// Where the console is served; nil if it is disabled.
     var consolePath: ContentPath?
     var allowedHosts = AllowedHosts()
 

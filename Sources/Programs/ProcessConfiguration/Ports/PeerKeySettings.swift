@@ -42,7 +42,7 @@ struct PeerKeySettings: Sendable {
         return warnings
     }
 
-    /// With the keys that the file has now.
+    /// The key policy, with the keys that the file has now.
     func policy() throws(CredentialError) -> PeerKeyPolicy {
         guard !file.isEmpty else { return given }
         var policy = given

@@ -39,7 +39,7 @@ extension ServerConfiguration {
             && security.zooKeeperClients == .certified
     }
 
-    /// Of the AdminServer's commands, without a slash at its end.
+    /// The URL path of the AdminServer's commands, without a slash at its end.
     package static func adminPath(in settings: ResolvedSettings) throws(ConfigurationError)
         -> String
     {

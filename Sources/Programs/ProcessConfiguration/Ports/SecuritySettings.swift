@@ -5,15 +5,15 @@ package import TransportSecurity
 
 /// Checked settings of TLS.
 package struct SecuritySettings: Sendable {
-    /// Nil without a certificate of this node's own.
+    /// The node's TLS files; nil if it has no certificate of its own.
     package var files: CredentialFiles?
     /// The CA certificates. An agent may have them without `files`.
     package let authority: String?
     package let role: ClusterRole
     package let options: TLSOptions
-    /// Nil unless health checks use this node's files.
+    /// The TLS settings of health checks; nil unless they use this node's files.
     package private(set) var ofChecks: ClientTLS?
-    /// Nil if the port is off.
+    /// The HTTPS port; nil if it is disabled.
     package var httpsPort: Int?
     package var zooKeeperSecurePort: Int?
     /// The plain port, if it also serves TLS.

@@ -7,7 +7,7 @@ package import Settings
 package struct ConsulSource: Sendable {
     private let flags: ConsulFlags
     private let settings: TranslatedSettings
-    /// By the key `server` or `-dev`; nil if neither is given.
+    /// The role that the key `server` or the flag `-dev` selects; nil if neither is given.
     package let statedRole: Role?
     /// Whether it only adds to a node that is set up in Roost's way. Then it changes nothing but
     /// what it names.

@@ -7,7 +7,7 @@ import Settings
 /// a byte-order mark. Errors name line and column.
 struct SettingsFile {
     let path: String
-    /// As text. The last one of a repeated name wins.
+    /// The file's values as text. The last one of a repeated name wins.
     private(set) var values: [Setting: String] = [:]
     /// Services, checks, watches and config entries.
     private(set) var definitions: [(key: DefinitionKey, value: SourceValue)] = []
@@ -49,7 +49,7 @@ struct SettingsFile {
         }
     }
 
-    /// Nil for null, which leaves the default.
+    /// A member's value as text; nil for null, which leaves the default.
     private static func value(
         of member: SourceValue.Member,
         path: String

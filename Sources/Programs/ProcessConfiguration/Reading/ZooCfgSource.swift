@@ -12,14 +12,14 @@ extension ZooCfgSettings {
     /// Closes a standalone server's peer port, which ZooKeeper would not open, to other users.
     private static let unsharedKey = Data((0..<32).map { _ in UInt8.random(in: .min ... .max) })
 
-    /// Nil unless the settings name a zoo.cfg or an image.
+    /// Reads ZooKeeper's configuration. Returns nil unless the settings name a zoo.cfg or an image.
     static func read(
         own: [Setting: GivenValue],
         environment: [String: String],
         drafts: [String: [UInt8]]
     ) throws(ConfigurationError) -> ZooCfgSettings? {
         guard own[.zooCfg] != nil || own[.zooImage] != nil else { return nil }
-        // As after --zoo-cfg "$UNSET".
+        // An empty flag is a mistake, such as --zoo-cfg "$UNSET".
         if own[.zooCfg]?.text == "", own[.zooCfg]?.source == .flag {
             throw .value(.zooCfg, "", wanted: "a file", source: .flag)
         }
@@ -42,7 +42,7 @@ extension ZooCfgSettings {
 }
 
 extension ZooKeeperHost {
-    /// With this machine's files.
+    /// A host that reads this machine's files, except those that `drafts` replaces.
     init(environment: [String: String], drafts: [String: [UInt8]] = [:]) {
         self.init { try drafts[$0] ?? FileSystem.contents($0, bytesMax: $1 + 1) }
         self.environment = environment

@@ -52,7 +52,8 @@ extension AgentConfiguration {
         servers = servers.filter { !isOwnAddress($0) }
     }
 
-    /// For a start or a reload. A client of Consul may wait for `consul join`.
+    /// The configuration for a start or a reload. It must name servers, unless it is that of a
+    /// Consul client, which may wait for `consul join`.
     static func complete(
         _ common: ServerConfiguration,
         security: ClientSecurity.Settings

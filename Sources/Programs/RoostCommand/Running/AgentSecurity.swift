@@ -49,7 +49,7 @@ extension ServerSecurity {
 }
 
 extension PeerPortDialler {
-    /// With the keys of the settings.
+    /// Creates a dialler with the configured peer keys.
     static func make(
         for common: ServerConfiguration,
         tls: ServerSecurity?

@@ -98,7 +98,8 @@ struct ConfigCheck: AsyncParsableCommand {
         AccessTable.print(report, of: settings)
     }
 
-    /// Only warns, since files are often checked on another machine, and a server starts anyway.
+    /// Tests whether backups can be written. A failure only warns, since files are often checked on
+    /// another machine, and a server starts anyway.
     private static func tryBackups(in directory: String) {
         guard !directory.isEmpty else { return }
         do { try BackupVolume.tryWriting(in: directory) } catch {

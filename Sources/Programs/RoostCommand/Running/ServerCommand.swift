@@ -81,7 +81,7 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
         }
     }
 
-    /// With -dev nothing is kept, as in Consul.
+    /// Deletes the temporary data directory of -dev, which keeps nothing, as in Consul.
     private static func removeDevelopmentData(_ settings: ServerConfiguration) {
         guard settings.dataDirectory == ConsulSource.temporaryDirectory else { return }
         // Left to the system's cleaning of temporary files if it fails.

@@ -18,7 +18,7 @@ struct SettingHelp {
         .juteMaxBuffer,
     ]
 
-    /// Nil unless the words ask for the help of such a command.
+    /// Fails unless the words ask for the help of a command that takes settings.
     init?(_ words: [String]) {
         let isHelpCommand = words.first == "help"
         invocation = Invocation(Array(words.dropFirst(isHelpCommand ? 1 : 0)))
@@ -82,7 +82,7 @@ struct SettingHelp {
 }
 
 extension SettingTopic {
-    /// As `--help` takes it.
+    /// The topic's name as an argument of `--help`.
     fileprivate var word: String {
         switch self {
         case .node: "cluster"

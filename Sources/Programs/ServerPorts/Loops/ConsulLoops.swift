@@ -81,7 +81,8 @@ package final class ConsulLoops: Sendable {
         return try definitions.difference(loop)
     }
 
-    /// Nil until this server is in the catalog. Call it on the event loop of `announce`.
+    /// Plans the hand-over of pending changes; nil until this server is in the catalog. Call it on
+    /// the event loop of `announce`.
     package func pendingHandOver(on eventLoop: any EventLoop) throws -> PendingHandOver? {
         guard let loop = loops.value(on: eventLoop), agent.value(on: eventLoop)?.isComplete == true
         else { return nil }

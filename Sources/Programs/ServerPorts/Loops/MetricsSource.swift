@@ -53,7 +53,7 @@ private struct MetricsSource: Sendable {
         return all
     }
 
-    /// Nil if the state cannot be read.
+    /// The state's counts; nil if the state cannot be read.
     private func state() async throws -> StateMetrics? {
         let loop = engine.loops.contexts[0].loop
         return try await loop.submit { () -> StateMetrics? in

@@ -230,7 +230,7 @@ private struct CatalogNode {
 }
 
 extension [JSONValue] {
-    /// In lower case, as Consul's indexes are.
+    /// The records by the value of a field, in lower case as in Consul's indexes.
     fileprivate func keyed(by field: String) -> [ByteString: JSONValue] {
         var records: [ByteString: JSONValue] = [:]
         for record in self {

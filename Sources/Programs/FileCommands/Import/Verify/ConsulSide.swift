@@ -13,7 +13,7 @@ import RoostClient
 /// Reads from the old servers or from the new cluster.
 struct ConsulSide {
     let client: ConsulClient
-    /// For messages.
+    /// This side's name in messages.
     let name: String
     let isStale: Bool
 
@@ -26,7 +26,7 @@ struct ConsulSide {
         return response.status == 404 ? .null : try Self.parse(response, what: what)
     }
 
-    /// Empty also where the version lacks this kind of config entry.
+    /// Reads a list. It is empty if the server's version lacks this kind of config entry.
     func list(_ path: String) async throws(CommandFailure) -> [JSONValue] {
         do throws(CommandFailure) { return try await get(path).elements } catch {
             guard case .refused(_, let text, _) = error, text.contains("invalid config entry kind")
@@ -89,13 +89,13 @@ struct ConsulSide {
     }
 
     enum Key {
-        /// With the SHA-256 of its value in place of that.
+        /// The key's record, with its value replaced by the value's SHA-256.
         case found(JSONValue)
         case absent
         case hidden
     }
 
-    /// By a transaction, which also reaches the names that no URL can have.
+    /// Reads keys by a transaction, which also reaches the names that no URL can have.
     func keys(_ names: [ByteString]) async throws(CommandFailure) -> [ByteString: Key] {
         let what = "reading keys from \(name)"
         var keys = Dictionary(names.map { ($0, Key.hidden) }) { $1 }
@@ -148,7 +148,7 @@ extension JSONValue {
         fields.filter { self[$0]?.canonical != other[$0]?.canonical }
     }
 
-    /// With sorted members; nil for what Go would leave out.
+    /// The value with sorted members; nil for what Go would leave out.
     private var canonical: JSONValue? {
         switch self {
         case .null, .bool(false), .number("0"), .string(""), .array([]): return nil

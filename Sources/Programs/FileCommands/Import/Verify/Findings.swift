@@ -5,9 +5,9 @@ final class Findings {
     enum Verdict: String, CaseIterable {
         case equal
         case differs
-        /// Only the old servers have it.
+        /// Only the old servers have the record.
         case missing
-        /// Only the new cluster has it.
+        /// Only the new cluster has the record.
         case extra
         case unread
         /// An import changes it, or leaves it out.

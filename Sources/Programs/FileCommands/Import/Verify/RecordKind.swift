@@ -13,7 +13,7 @@ struct RecordKind: Sendable {
     var idField = "ID"
     /// Where a record is read whole, if its list leaves fields out.
     var itemPath: String?
-    /// nil: all but Consul's hash of them.
+    /// The fields to compare; nil means all but Consul's `Hash`.
     var fields: [String]?
     /// Brings the forms of different versions to one.
     var prepared: @Sendable (JSONValue) -> JSONValue = { $0 }

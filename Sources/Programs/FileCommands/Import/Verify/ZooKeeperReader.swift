@@ -10,7 +10,7 @@ import ZooKeeperProtocol
 
 /// A session of ZooKeeper's protocol that sends many reads at once.
 struct ZooKeeperReader {
-    /// As users wrote it.
+    /// The servers' addresses as the user wrote them.
     let address: String
     let server: SocketAddress?
     private let channel: any Channel
@@ -148,7 +148,7 @@ struct ZooKeeperReader {
 struct ZnodeReply: Sendable {
     var code: ErrorCode?
     var stat: Stat?
-    /// Of data only its SHA-256 is kept; nil for null.
+    /// The SHA-256 of the znode's data, which itself is not kept; nil for null data.
     var dataSum: [UInt8]?
     var acl: [ACLEntry] = []
     var children: [ByteString] = []
