@@ -14,14 +14,14 @@ package struct ArchiveHead: Equatable, Sendable {
     package var clusterID: [UInt8]
     /// The node that wrote it.
     package var node: String
-    /// Milliseconds since 1970.
+    /// When the snapshot was taken, in milliseconds since 1970.
     package var time: Int64
     package var counts: StateCounts
     /// `BackupSeries.branch`, if that is above 0 or its server also backs up its log.
     package var logBranch: UInt32?
-    /// Its server backs up no log, although `logBranch` is set.
+    /// Whether the snapshot's server backs up no log, although `logBranch` is set.
     package var omitsLog = false
-    /// It was taken outside the schedule, because the backup's log had a gap.
+    /// Whether the snapshot was taken outside the schedule, because the backup's log had a gap.
     package var isExtra = false
 
     package init(
@@ -189,7 +189,7 @@ package struct StateCounts: Equatable, Sendable {
         zooKeeperSessions = own.number("ZooKeeperSessions") ?? 0
     }
 
-    /// By name in `meta.json`.
+    /// The counts under their names in `meta.json`.
     package var named: [(name: String, value: UInt64)] {
         [
             ("Znodes", znodes), ("Ephemerals", ephemerals), ("ZnodeBytes", znodeBytes),

@@ -60,7 +60,7 @@ package struct TarHead {
     package var size: Int
     /// Whether the member is an extended header of PAX, about the next one.
     package var isExtension = false
-    /// Only written.
+    /// Whether to encode a directory. Decoding never sets it, and refuses directories.
     package var isDirectory = false
 
     private static let sizePlace = 124..<136
@@ -101,7 +101,7 @@ package struct TarHead {
         return head
     }
 
-    /// Nil for the zeros at the end.
+    /// Decodes a header; returns nil for the zero blocks that end an archive.
     package static func decoded(
         _ head: [UInt8],
         allowsExtension: Bool = false

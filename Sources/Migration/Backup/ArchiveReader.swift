@@ -100,7 +100,7 @@ package struct ArchiveReader {
         return head
     }
 
-    /// As `finish`, for a reader that accepts newer formats.
+    /// The counterpart of `finish` for a reader that accepts newer formats.
     package func finishAnyFormat() throws(BackupError) -> ArchiveLabel {
         guard isWhole, let label else { throw .truncated(at: byteCount) }
         return label

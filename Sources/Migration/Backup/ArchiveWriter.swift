@@ -7,7 +7,7 @@ import Zlib
 /// Writes a backup in pieces from a file that holds a copy of the state. The size is known from the
 /// start.
 package struct ArchiveWriter: ~Copyable, Sendable {
-    /// Of the whole archive.
+    /// The size of the whole archive.
     package let byteCount: Int
 
     private let state: File

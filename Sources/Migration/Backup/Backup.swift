@@ -80,11 +80,11 @@ enum BackupLimits {
     static let indexMax: UInt64 = 3 << 61
     /// A block of the log ends after so many bytes, and so fits a processor's cache.
     static let blockBytes = 256 << 10
-    /// Above any block with the longest entry.
+    /// The largest valid block; more than any block with the longest entry needs.
     static let blockBytesMax = 256 << 20
     /// A file of the log ends after so many bytes.
     static let logFileBytes = 64 << 20
-    /// With so much log waiting, a file is written before its time.
+    /// The amount of waiting log at which a file is written ahead of schedule.
     static let urgentBytes = 8 << 20
     /// A longer flush would delay those of a log on the same disk.
     static let unsyncedBytesMax = 8 << 20

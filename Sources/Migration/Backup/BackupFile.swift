@@ -112,7 +112,7 @@ package struct BackupFile: Sendable {
         return try unpack(to: state, progress: progress, eachKey: eachKey)
     }
 
-    /// As `verify`, and keeps the state at this path.
+    /// Verifies the backup as `verify` does, and keeps the unpacked state at this path.
     @discardableResult
     package func unpack(
         to state: String,
@@ -128,6 +128,6 @@ package struct BackupFile: Sendable {
         Hexadecimal.text(UInt64.random(in: .min ... .max))
     }
 
-    /// If this fails, the file's name shows that it can be deleted.
+    /// Deletes a temporary file. A failure is ignored, since its name marks it as disposable.
     private static func discard(_ path: String) { _ = try? FileSystem.remove(path) }
 }

@@ -4,12 +4,12 @@ package import Raft
 /// What a server's files in a directory of backups restore. It follows from the files alone, so it
 /// is the same after a restart. Times are milliseconds since 1970.
 package struct BackupCoverage: Sendable {
-    /// Of the oldest intact snapshot; nil if there is none.
+    /// The time of the oldest intact snapshot; nil if there is none.
     package var oldestTime: Int64?
     /// The earliest date at which a file of the newest unbroken part of the log ends.
     package var earliestLogTime: Int64?
     package var newestSnapshot: KeptSnapshot?
-    /// Of the newest state that can be restored.
+    /// The time of the newest state that can be restored.
     package var newestTime: Int64?
     /// If the log has a gap, the time of the first snapshot after it.
     package var unbrokenSince: Int64?

@@ -15,7 +15,7 @@ package enum BackupVolume {
         error.isUnsupported || error.operation == .sync && error.isMissing
     }
 
-    /// Nil if the volume tells no size.
+    /// The volume's space; nil if it reports no size.
     package static func space(at path: String) throws -> FileSystemSpace? {
         try ifSupported { try FileSystem.space(at: path) }.flatMap { $0.totalBytes > 0 ? $0 : nil }
     }

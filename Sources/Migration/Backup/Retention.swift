@@ -3,9 +3,9 @@ package import Raft
 /// One of a server's own snapshots in a directory of backups.
 package struct KeptSnapshot: Hashable, Sendable {
     package var path: String
-    /// In the log; nil if the file is unreadable.
+    /// The snapshot's index in the log; nil if the file is unreadable.
     package var index: LogIndex?
-    /// Milliseconds since 1970.
+    /// When the snapshot was taken, in milliseconds since 1970.
     package var time: Int64 = 0
     /// See `ArchiveHead.isExtra`.
     package var isExtra = false
@@ -87,7 +87,7 @@ package enum Retention {
     {
         let old = Set(expired(of: files.map(\.name), oldestSnapshot: newestSnapshot))
         var (chosen, freed) = ([LogFileName](), 0)
-        // With room for a further file.
+        // Free enough for one more file of the log as well.
         for file in files
         where old.contains(file.name) && freed < byteCount + BackupLimits.urgentBytes {
             chosen.append(file.name)

@@ -14,7 +14,7 @@ package enum SnapshotRestore {
     /// The file that lists a directory's imports until a server starts on it.
     package static let importsName = "imported"
 
-    /// From an open state, which is changed.
+    /// Creates a data directory from an open state, which this changes.
     /// - Parameter index: the last applied entry, and its term.
     package static func begin(
         _ path: String,
@@ -31,7 +31,7 @@ package enum SnapshotRestore {
         }
     }
 
-    /// From a backup, which is verified first.
+    /// Creates a data directory from a backup, which is verified first.
     /// - Parameter firstIndex: the log begins no lower, so that indexes which the old cluster gave
     ///   out after the backup are not given out again.
     package static func restore(
@@ -46,7 +46,7 @@ package enum SnapshotRestore {
         }
     }
 
-    /// From a state that is rebuilt on the new directory's disk.
+    /// Creates a data directory from a state that is rebuilt on the new directory's disk.
     /// - Parameter rebuild: gets a folder for that; what it returns beside the state is passed on.
     package static func restore<Made>(
         to path: String,
@@ -66,7 +66,7 @@ package enum SnapshotRestore {
         }
     }
 
-    /// Its presence marks the directory as unfinished.
+    /// Creates the scratch folder, whose presence marks the data directory as unfinished.
     private static func makeScratch(in directory: DataDirectory) throws(BackupError) -> String {
         let place = "\(directory.path)/\(scratchName)"
         do throws(DiskError) {

@@ -54,7 +54,7 @@ extension InspectedState {
 }
 
 extension StateSettings {
-    /// With the tables that `Machine` uses.
+    /// The settings with the tables that `Machine` uses.
     package static var ofStateMachine: StateSettings {
         StateSettings(tables: StateTables.names, summaryPlace: StateTables.summaryPlace)
     }

@@ -8,9 +8,9 @@ internal import JSON
 /// The archive around Consul's state (snapshot/archive.go). As a source it yields state.bin, which
 /// counts only once `finish` has compared the checksums.
 package final class ConsulArchive: ByteSource {
-    /// "TERM-INDEX-MILLISECONDS".
+    /// The snapshot's ID, of the form "TERM-INDEX-MILLISECONDS".
     package private(set) var id = ""
-    /// Raft's, at or above every index in the state.
+    /// Raft's index of the snapshot, at or above every index in the state.
     package private(set) var index: UInt64 = 0
     package private(set) var stateBytes = 0
 

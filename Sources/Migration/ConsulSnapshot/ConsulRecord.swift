@@ -27,14 +27,14 @@ package enum ConsulRecord: Equatable, Sendable {
 package struct SavedToken: Equatable, Sendable {
     /// The accessor is empty if it is a legacy token that has not got one.
     package var record: TokenRecord
-    /// In the syntax of Consul 1.3; nil unless they are what its rights come from.
+    /// The token's rules in the syntax of Consul 1.3; nil unless its rights come from them.
     package var legacyRules: ByteString?
     /// Why each of its identities is missing that Roost does not know.
     package var unknown: [String]
 }
 
 package struct SavedPolicy: Equatable, Sendable {
-    /// Its `rules` are not parsed.
+    /// The policy, whose `rules` have not been parsed yet.
     package var record: ACLRecord<PolicyDefinition>
     /// Whether Consul Enterprise wrote it, where more of its text has a meaning.
     package var isEnterprise: Bool

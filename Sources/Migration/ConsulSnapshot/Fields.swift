@@ -16,7 +16,8 @@ struct Fields {
 
     subscript(name: String) -> JSONValue { members.last { $0.name == name }?.value ?? .null }
 
-    /// For the decoders of HTTP bodies, which refuse fields that they do not know.
+    /// An object with only the named fields, for the decoders of HTTP bodies, which refuse fields
+    /// that they do not know.
     func only(_ names: String...) -> JSONValue {
         .object(members.filter { names.contains($0.name) })
     }
@@ -133,7 +134,8 @@ struct PackedTime {
         guard nanoseconds < 1_000_000_000 else { return nil }
     }
 
-    /// Since 1970, within the years that responses can show; nil for Go's zero time.
+    /// The milliseconds since 1970, clamped to the years that responses can show; nil for Go's zero
+    /// time.
     var milliseconds: Int64? {
         if seconds == -Self.secondsBefore1970, nanoseconds == 0 { return nil }
         let shown = min(max(0, seconds), SnapshotLimits.timeMillisecondsMax / 1_000)

@@ -66,7 +66,7 @@ enum ObjectDecoding {
 }
 
 extension ObjectKind {
-    /// As reports name it.
+    /// The kind's name in reports.
     package var plural: String {
         switch self {
         case .preparedQuery: "prepared queries"

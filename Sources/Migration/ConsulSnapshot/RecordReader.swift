@@ -6,9 +6,9 @@ internal import LogCommands
 
 /// Reads the records of state.bin (agent/consul/fsm/snapshot.go).
 package struct RecordReader {
-    /// Of the last change to the state.
+    /// The index of the last change to the state.
     package let lastIndex: UInt64
-    /// Of the record that was read last.
+    /// The offset of the record that was read last.
     package private(set) var offset = 0
     private let stream: ByteStream
     private var lastNode: ByteString?
@@ -103,7 +103,7 @@ private enum RecordType: UInt8 {
     case registration = 0
     case key = 2
     case session = 3
-    /// Like `legacyBootstrap` of Consul 1.3; versions up to 1.10 still restore them.
+    /// A record of Consul 1.3, like `legacyBootstrap`. Versions up to 1.10 still restore both.
     case legacyToken = 4
     case tombstone = 5
     case preparedQuery = 7

@@ -4,12 +4,12 @@ internal import RaftStore
 package struct ImportOptions: Sendable {
     /// The file or directory that is read.
     package var source: String
-    /// nil only for a dry run.
+    /// The directory to import into; nil only for a dry run.
     package var dataDirectory: String?
-    /// nil: that of an earlier import into the directory, or n1.
+    /// The node's name. It defaults to that of an earlier import into the directory, or n1.
     package var name: String?
     package var isDryRun = false
-    /// The log begins no lower.
+    /// The lowest index at which the new log may begin.
     package var firstIndex: UInt64 = 1
 
     package init(source: String, dataDirectory: String?) {

@@ -38,13 +38,15 @@ package enum ImportKind: String, Sendable {
 }
 
 package enum ImportLimits {
-    /// As for a new cluster's `--first-index`.
+    /// The highest index of an import, the same as for a new cluster's `--first-index`.
     package static let indexMax: UInt64 = 1 << 62
     static let warningsMax = 100
     /// Broken references that an error lists.
     static let flawsMax = 20
-    /// Of mapped files; above it the state's pages are left to the page cache.
+    /// The limit for the resident memory of mapped files; above it the state's pages are left to
+    /// the page cache.
     static let residentBytesMax = 128 << 20
-    /// Short, since scattered reads of cached pages map hundreds of megabytes within 20 ms.
+    /// The interval between checks of resident memory. It is short, since scattered reads of cached
+    /// pages map hundreds of megabytes within 20 ms.
     static let residentCheckNanoseconds: UInt64 = 2_000_000
 }

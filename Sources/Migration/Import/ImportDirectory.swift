@@ -19,7 +19,7 @@ final class ImportDirectory {
     }
 
     private(set) var name: String
-    /// Those that are complete.
+    /// The completed imports into this directory.
     private(set) var imports: [Entry] = []
     private var snapshot: SnapshotManifest?
     private let directory: DataDirectory
@@ -33,7 +33,7 @@ final class ImportDirectory {
 
     var path: String { directory.path }
     var scratchPath: String { "\(path)/\(SnapshotRestore.scratchName)" }
-    /// That of the state; 0 before the first import.
+    /// The index of the directory's state; 0 before the first import.
     var index: UInt64 { snapshot?.index.rawValue ?? 0 }
     private var listPath: String { "\(path)/\(SnapshotRestore.importsName)" }
 
@@ -175,7 +175,7 @@ final class ImportDirectory {
         try onDisk { () throws(DiskError) in try FileSystem.removeDirectory(scratchPath) }
     }
 
-    /// After an error: deletes all but complete imports.
+    /// Cleans up after an error, keeping only completed imports.
     func abandon() throws(ImportError) {
         guard imports.isEmpty else { return try removeScratch() }
         try removeUnfinished()

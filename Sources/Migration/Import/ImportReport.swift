@@ -23,9 +23,9 @@ package struct ImportReport: Equatable, Sendable {
         package var reason: String
     }
 
-    /// The first entry of the new log is above it.
+    /// The highest imported index. The new log begins above it.
     package var lastIndex: UInt64 = 0
-    /// Of ZooKeeper's files; see `ZooKeeperPosition`.
+    /// The last zxid of ZooKeeper's files; see `ZooKeeperPosition`.
     var lastZxid: UInt64?
     /// What was read.
     package var source: [Fact] = []

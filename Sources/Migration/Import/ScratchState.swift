@@ -10,7 +10,7 @@ package typealias ImportProgress = (_ step: String, _ doneBytes: Int, _ wholeByt
 /// What the reader of a source works with.
 package struct ImportJob {
     package let state: StateImport
-    /// For temporary files, without folders. They are deleted with it.
+    /// A folder for temporary files, which are deleted with it. It must get no subfolders.
     package let scratchPath: String
     package let progress: ImportProgress
     /// What temporary files must leave of the disk.

@@ -41,7 +41,7 @@ package struct LogReader {
         }
     }
 
-    /// Nil at the end.
+    /// The next transaction; nil at the end of the log.
     package mutating func next() throws(SourceError) -> LoggedTransaction? {
         let start = window.offset
         let present = try window.fill(Self.headBytes)

@@ -12,7 +12,7 @@ import ZooKeeperProtocol
 package struct LoggedTransaction: Equatable, Sendable {
     package enum Operation: Equatable, Sendable {
         case createSession(timeoutMilliseconds: Int32)
-        /// From 3.6 it names the session's ephemeral znodes.
+        /// Since ZooKeeper 3.6, the record names the session's ephemeral znodes.
         case closeSession(paths: [[UInt8]])
         case create(Creation)
         case delete(path: [UInt8])
@@ -33,9 +33,9 @@ package struct LoggedTransaction: Equatable, Sendable {
     package private(set) var session = SessionID.none
     package private(set) var zxid: UInt64 = 0
     package private(set) var timeMilliseconds: Int64 = 0
-    /// None if the request failed.
+    /// The transaction's operations; empty if the request failed.
     package private(set) var operations: [Operation] = []
-    /// Of the tree afterwards, see `TreeDigest`.
+    /// The tree's digest after the transaction; see `TreeDigest`.
     package private(set) var digest: UInt64?
 
     static let zxidOffset = 12
@@ -80,7 +80,7 @@ package struct LoggedTransaction: Equatable, Sendable {
         if hasFailed { operations = [] }
     }
 
-    /// Nil if it changes nothing.
+    /// Decodes an operation; returns nil if it changes nothing.
     @_lifetime(reader: copy reader)
     private func read(type: Int32, _ reader: inout JuteReader) throws -> Operation? {
         switch Opcode(rawValue: type) {

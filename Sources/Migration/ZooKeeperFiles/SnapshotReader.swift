@@ -21,7 +21,8 @@ package struct SnapshotReader {
         case session, accessList, znode
     }
 
-    /// Of the tree when the snapshot was complete; nil if the file has none of a known version.
+    /// The digest of the tree when the snapshot was complete; nil if the file has none of a known
+    /// version.
     package private(set) var digest: (zxid: UInt64, value: UInt64)?
     /// The last transaction before the snapshot was complete, if the file tells.
     package private(set) var lastZxid: UInt64?
@@ -54,7 +55,7 @@ package struct SnapshotReader {
         left = try readCount(of: "sessions")
     }
 
-    /// Of the current record, in the unpacked bytes.
+    /// The offset of the current record, in the unpacked bytes.
     package var offset: Int { window.offset }
 
     /// Moves to the next record.
@@ -101,7 +102,7 @@ package struct SnapshotReader {
         return (id, try reader.integer())
     }
 
-    /// Nil if an entry is invalid.
+    /// Decodes a numbered access list; returns nil if an entry is invalid.
     package static func accessList(_ record: RawSpan) -> (number: Int64, entries: [ACLEntry])? {
         var reader = JuteReader(record)
         do throws(JuteError) {

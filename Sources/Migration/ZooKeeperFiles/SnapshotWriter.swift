@@ -37,7 +37,7 @@ package struct SnapshotWriter {
         }
     }
 
-    /// Its parent must have been added.
+    /// Adds a znode, whose parent must have been added before.
     /// - Parameter stat: as in `SnapshotZnode`.
     package mutating func add(znode path: RawSpan, data: [UInt8]?, accessList: Int64, stat: Stat) {
         SnapshotZnode.encode(

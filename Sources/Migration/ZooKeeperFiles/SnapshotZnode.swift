@@ -12,7 +12,7 @@ package struct SnapshotZnode {
     package let data: Range<Int>
     package let dataIsNull: Bool
     package let accessList: Int64
-    /// As ZooKeeper stores it: `cversion` counts creates only, `ephemeralOwner` also marks
+    /// The stat as ZooKeeper stores it: `cversion` counts creates only, `ephemeralOwner` also marks
     /// containers and TTLs, and `childCount` is 0.
     package let stat: Stat
 

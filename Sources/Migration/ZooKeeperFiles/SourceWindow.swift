@@ -7,7 +7,7 @@ struct SourceWindow {
     private let source: any ByteSource
     private var bytes: [UInt8] = []
     private var start = 0
-    /// Of position 0 in the source.
+    /// The source's offset at the window's position 0.
     private(set) var offset = 0
 
     init(_ source: any ByteSource) { self.source = source }

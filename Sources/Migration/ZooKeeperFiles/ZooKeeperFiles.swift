@@ -33,16 +33,16 @@ package enum Zxid {
         next == last &+ 1 || epoch(of: next) > epoch(of: last) && counter(of: next) <= 1
     }
 
-    /// As ZooKeeper prints it.
+    /// Formats a zxid as ZooKeeper prints it.
     package static func text(_ zxid: UInt64) -> String { "0x" + String(zxid, radix: 16) }
 }
 
 /// `snapshot.ZXID` with an optional ending, or `log.ZXID`; the zxid is hexadecimal.
 package struct DataFileName: Equatable, Sendable {
     package enum Kind: String, Sendable {
-        /// Has all transactions up to the zxid, and maybe parts of later ones.
+        /// A snapshot has all transactions up to the zxid, and maybe parts of later ones.
         case snapshot
-        /// Begins with the zxid.
+        /// A log begins with the zxid.
         case log
     }
 
@@ -54,7 +54,7 @@ package struct DataFileName: Equatable, Sendable {
         self.zxid = zxid
     }
 
-    /// Nil for other names, also for copies such as `log.1.bak`.
+    /// Fails for other names, including copies such as `log.1.bak`.
     package init?(_ name: String) {
         let parts = name.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count >= 2, let kind = Kind(rawValue: String(parts[0])),

@@ -10,7 +10,7 @@ package final class BackupSet {
         package let head: ArchiveHead
 
         package var index: LogIndex { head.manifest.index }
-        /// As clients see it; a lower one if the file was not named by a server.
+        /// The snapshot's index as clients see it. It may be too low if no server named the file.
         package var clientIndex: UInt64 {
             BackupDirectory.clientIndex(ofSnapshotAt: file.path) ?? index.rawValue
         }
@@ -18,12 +18,12 @@ package final class BackupSet {
 
     package let path: String
     package let series: BackupSeries
-    /// Oldest first.
+    /// The snapshots, oldest first.
     package let snapshots: [Snapshot]
     package let files: [LogFileName]
     package let chain: BackupChain
     private var flawsByPath: [String: FileFlaw] = [:]
-    /// Those that no readable file replaces.
+    /// The renamed files that no readable file replaces.
     private(set) var renamed: [RenamedFile] = []
     /// Renamed snapshots that precede all readable ones.
     private(set) var renamedEarlier: [RenamedFile] = []
@@ -114,7 +114,8 @@ package final class BackupSet {
         throw DirectoryChanged()
     }
 
-    /// Only a server's latest snapshots may be ahead of its log, or of the log's copy.
+    /// The index that the backup's log must reach. Only a server's latest snapshots may be ahead of
+    /// its log, or of the log's copy.
     private static func entryDue(by snapshots: [Snapshot]) -> LogIndex {
         let logged = snapshots.filter(\.head.hasLog)
         let latest = Dictionary(logged.map { ($0.head.node, $0.head.time) }, uniquingKeysWith: max)
@@ -135,7 +136,7 @@ package final class BackupSet {
     /// The files that were found unusable so far, also where others have replaced them.
     package var flaws: [FileFlaw] { flawsByPath.values.sorted { $0.path < $1.path } }
 
-    /// Nil unless the snapshots were written with a log, of which no file is here.
+    /// An error text if the snapshots were written with a log, but none of its files is here.
     var missingLog: String? {
         guard files.isEmpty, snapshots.last?.head.hasLog == true else { return nil }
         return "the log with the writes after the snapshots is missing; also copy the folders *.log"
@@ -258,7 +259,8 @@ package final class BackupSet {
         return found
     }
 
-    /// True also if the path cannot be examined, so that its listing reports the error.
+    /// Whether to descend into the path. True also if the path cannot be examined, so that its
+    /// listing reports the error.
     private static func holdsMore(_ path: String, depth: Int) -> Bool {
         let isLog = path.hasSuffix(BackupDirectory.folderEnding)
         // A log's folder is read wherever its snapshots are.

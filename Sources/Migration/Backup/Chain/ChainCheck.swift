@@ -63,7 +63,8 @@ package struct ChainCheck {
         }
     }
 
-    /// Nil behind a gap or damage, which the check of the files has reported.
+    /// Replays up to the point. Returns nil after a gap or damage, which the check of the files has
+    /// already reported.
     private func advanced(to point: BackupPoint) throws -> ChainReplay? {
         do { try newest?.advance(to: point) } catch is ChainError { return nil }
         return newest

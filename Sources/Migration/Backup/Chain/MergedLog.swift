@@ -57,7 +57,7 @@ private struct MergedLog {
         return .entries(agreed)
     }
 
-    /// Empty where the file is unreadable.
+    /// Reads one file's entries from an index on. If that fails, records the flaw and returns none.
     private mutating func read(_ place: Int, from index: LogIndex) -> ArraySlice<Entry> {
         if let failure = open[place].failure, failure.resumption > index { return [] }
         let name = open[place].name
@@ -110,7 +110,7 @@ extension BackupSet: EntrySource {
         return whole
     }
 
-    /// As `forEachEntry`, but what lies outside of all files is a gap too.
+    /// Visits the range as `forEachEntry` does, but what lies outside all files is a gap too.
     func forEachItem(_ range: ClosedRange<LogIndex>, _ body: (LogItem) throws -> Bool) rethrows {
         var (log, next) = (MergedLog(self), range.lowerBound)
         while next <= range.upperBound {

@@ -4,10 +4,10 @@ import Raft
 /// it. It is not read, but its name tells what the backup should have.
 struct RenamedFile {
     let path: String
-    /// Without the folder and the further ending.
+    /// The file's name without its folder and the added ending.
     let originalName: Substring
     let log: LogFileName?
-    /// As clients see it; nil for a file of the log.
+    /// A snapshot's index as clients see it; nil for a file of the log.
     let snapshotIndex: UInt64?
 
     init?(path: String) {
@@ -23,7 +23,8 @@ struct RenamedFile {
         FileFlaw(path: path, reason: "not read because of its ending; unpack it or finish its copy")
     }
 
-    /// False if other files replace it, or if it precedes them all.
+    /// Whether a restore could need the file. False if other files replace it, or if it precedes
+    /// them all.
     func isNeeded(by backups: BackupSet) -> Bool {
         guard let log else { return snapshotIndex ?? 0 > backups.snapshots.last?.clientIndex ?? 0 }
         return log.series == backups.series && log.last > backups.snapshots.first?.index ?? .zero

@@ -5,6 +5,10 @@ package import RaftStore
 
 /// Continues a server's log in a directory of backups. The files are all that it remembers across
 /// a restart.
+///
+/// Only committed entries are written. If compaction drops entries before they are copied, the
+/// backup continues after the gap and `snapshotIndexMin` rises, so that a slow volume costs a new
+/// snapshot and never holds up the server's log.
 package struct LogAppender: Sendable {
     package private(set) var backups: BackupDirectory
     /// The first entry that the backup lacks.
@@ -58,7 +62,7 @@ package struct LogAppender: Sendable {
         folder = try FileSystem.status(backups.log.path)
     }
 
-    /// Nil if the file is damaged.
+    /// The file's last entry; nil if the file is damaged.
     private static func lastEntry(of file: LogFileName) throws -> Entry? {
         do { return try LogFileCursor(file).entries(from: file.last).last } catch is BackupError {
             return nil
@@ -81,7 +85,8 @@ package struct LogAppender: Sendable {
         max(log.range.first, min(applied, log.range.last))
     }
 
-    /// False if the folder was deleted, or a volume was mounted or unmounted there.
+    /// Whether the log's folder is still the one that was opened. False if the folder was deleted,
+    /// or a volume was mounted or unmounted there.
     package var hasItsFolder: Bool {
         guard let now = try? FileSystem.status(backups.log.path) else { return false }
         // Some shares give a folder another number whenever it has left their cache.

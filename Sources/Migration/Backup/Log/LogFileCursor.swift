@@ -6,7 +6,7 @@ import Raft
 final class LogFileCursor {
     let name: LogFileName
     private let file: File
-    /// Of the next block.
+    /// The file offset of the next block.
     private var offset = 0
     private var next: LogIndex
     private var decoded: [Entry] = []
@@ -29,7 +29,8 @@ final class LogFileCursor {
         return decoded.suffix(next.count(after: index))
     }
 
-    /// After an error at `index`: where reading can go on. Only an intact header leads further.
+    /// The index at which reading can resume after an error at `index`. Only an intact block header
+    /// allows resuming within this file.
     func resumption(after index: LogIndex) -> LogIndex { next > index ? next : name.last.next }
 
     func forEachBlock(_ body: (RawSpan) throws -> Void) throws {

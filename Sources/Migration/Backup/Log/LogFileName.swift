@@ -56,7 +56,7 @@ package struct LogFileName: Hashable, Sendable {
     var first: LogIndex { range.lowerBound }
     var last: LogIndex { range.upperBound }
 
-    /// By the first entry; a merged file comes before its parts.
+    /// Orders files by the first entry; a merged file comes before its parts.
     static func isInOrder(_ left: LogFileName, _ right: LogFileName) -> Bool {
         (left.first, right.last, left.path) < (right.first, left.last, right.path)
     }

@@ -9,7 +9,7 @@ package struct LogFolder: Sendable {
     let prefix: String
     let series: BackupSeries
 
-    /// In order.
+    /// The files of this series, sorted by their first entry.
     func files() throws(DiskError) -> [LogFileName] {
         let names: [String]
         do { names = try FileSystem.list(path) } catch {

@@ -36,7 +36,7 @@ extension ConsulImport {
         return !numbers.isEmpty && !numbers.contains { $0.lexicographicallyPrecedes([1, 11]) }
     }
 
-    /// Of the policy that holds the rules of legacy tokens.
+    /// The name of the policy that holds the rules of legacy tokens.
     package static func name(ofLegacyPolicy id: ByteString) -> ByteString {
         ByteString("legacy-\(id)")
     }

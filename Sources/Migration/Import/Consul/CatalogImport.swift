@@ -4,7 +4,7 @@ internal import LogCommands
 internal import StateMachine
 
 extension ImportLimits {
-    /// From the start of the new cluster, for an agent or server to take its node over.
+    /// How long an agent or server has to take its node over, from the start of the new cluster.
     static let takeoverMilliseconds: Int64 = 60_000
     /// How long the node of a client stays critical after that: Consul's `reconnect_timeout`.
     static let absenceMilliseconds: Int64 = 259_200_000
@@ -41,7 +41,7 @@ extension ConsulImport {
         if check.definition.id == CheckDefinition.ofAgent {
             Self.awaitTakeover(&check.definition, isServers: isServers)
         } else if isServers, check.definition.wasRunByAgent {
-            // Its definition was in that server's files. Nobody runs it until it is registered.
+            // The check was defined in that server's files. Nobody runs it until it is registered.
             check.definition.ttlMilliseconds = ImportLimits.takeoverMilliseconds
             check.definition.output = "Imported from Consul without how it runs; register it again"
         }

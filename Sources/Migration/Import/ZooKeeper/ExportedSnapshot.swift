@@ -12,7 +12,7 @@ package final class ExportedSnapshot {
     private let onPiece: (_ doneBytes: Int, _ wholeBytes: Int) throws -> Void
     private var writer = SnapshotWriter()
     package private(set) var writtenBytes = 0
-    /// Of paths and data so far.
+    /// The bytes of paths and data written so far.
     private var znodeBytes = 0
     private var result = ZooKeeperExport.Result()
 

@@ -15,7 +15,7 @@ final class ImportedTree {
     private(set) var digest = TreeDigest()
     private(set) var containerCount = 0
     private(set) var ttlCount = 0
-    /// Of any data, also such as was replaced later.
+    /// The size of the largest data seen, even if it was replaced later.
     private(set) var largestBytes = 0
     /// Schemes of access lists in which Roost knows no client.
     private(set) var unknownSchemes: Set<ByteString> = []
@@ -172,7 +172,8 @@ final class ImportedTree {
         }
     }
 
-    /// They belong to a later znode of this name, and the log creates them again.
+    /// Deletes a znode's descendants. They belong to a later znode of this name, and the log
+    /// creates them again.
     private func deleteDescendants(of top: [UInt8]) throws(StateError) {
         var path = top
         while true {

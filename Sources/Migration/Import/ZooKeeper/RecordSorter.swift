@@ -143,9 +143,9 @@ private struct SortedRecord {
 /// A run during the merge; runs are ordered by their next record.
 private final class SortedRun: Comparable {
     private(set) var buffer: [UInt8] = []
-    /// Of the next record in `buffer`.
+    /// The position of the next record in `buffer`.
     private(set) var position = 0
-    /// In the file, from the start of `buffer` on.
+    /// The run's remaining bytes in the file, from the start of `buffer` on.
     private var range: Range<Int>
 
     init(_ range: Range<Int>) { self.range = range }

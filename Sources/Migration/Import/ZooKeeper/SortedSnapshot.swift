@@ -153,7 +153,7 @@ private struct SnapshotLoader {
     let tree: ImportedTree
     let reader: SnapshotReader
     private var lists: [Int64: ACLID] = [SnapshotZnode.openList: .open]
-    /// Of the znode that must come next; `count` is 0 if it has none.
+    /// The children counted for the znode that must come next; `count` is 0 if it has none.
     private var children = (key: [UInt8](), count: UInt64(0), offset: 0)
     private var lastKey = ByteWriter()
 

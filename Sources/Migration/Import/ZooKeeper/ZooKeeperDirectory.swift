@@ -16,9 +16,9 @@ struct ZooKeeperDirectory {
 
     /// Where the snapshots are.
     let path: String
-    /// Newest first.
+    /// The snapshots, newest first.
     let snapshots: [DataFile]
-    /// Oldest first.
+    /// The transaction logs, oldest first.
     let logs: [DataFile]
     /// The highest epoch that the server has agreed to; 0 without an ensemble.
     let epoch: UInt64
@@ -75,7 +75,7 @@ struct ZooKeeperDirectory {
         return FileSystem.exists(below) ? below : path
     }
 
-    /// Oldest first.
+    /// The directory's files of one kind, oldest first.
     private static func files(
         _ kind: DataFileName.Kind,
         in directory: String

@@ -11,16 +11,17 @@ import ZooKeeperProtocol
 package final class ZooKeeperExport {
     package struct Result: Equatable, Encodable, Sendable {
         package var snapshotPath = ""
-        /// Begins a new epoch, so that it is above all that clients of Roost have seen.
+        /// The snapshot's zxid. It begins a new epoch, so that it is above all that clients of
+        /// Roost have seen.
         package var zxid: UInt64 = 0
-        /// Of the last entry that the snapshot has.
+        /// The term of the last entry that the snapshot has.
         package var term: UInt64 = 0
         package var index: UInt64 = 0
         /// Whether the stopped node followed another one, which may have later entries.
         package var wasFollower = false
         package var znodes = 0
         package var ttlZnodes = 0
-        /// Of the longest data or path.
+        /// The size of the longest data or path.
         package var largestBytes = 0
         package var sessions = 0
         /// Sessions whose password ZooKeeper would not derive. They are written, so that their
@@ -28,14 +29,14 @@ package final class ZooKeeperExport {
         package var lostSessions = 0
     }
 
-    /// For temporary files; deleted by `close`.
+    /// The folder for temporary files; deleted by `close`.
     package let scratchPath: String
 
     private let path: String
     private let unfinishedPath: String
     private let progress: ImportProgress
     private var isNew = false
-    /// Nil unless this export owns the temporary directories.
+    /// The lock file, held while this export owns the temporary directories.
     private var lock: File?
     private var result = Result()
 
@@ -81,7 +82,7 @@ package final class ZooKeeperExport {
         extendLifetime(held)
     }
 
-    /// From a file of `roost snapshot save`.
+    /// Exports from a file of `roost snapshot save`.
     package func write(snapshot file: String) throws(ImportError) -> Result {
         try converting {
             try write(ExportedState.open(snapshot: file, scratch: scratchPath, progress: progress))
@@ -89,7 +90,7 @@ package final class ZooKeeperExport {
         }
     }
 
-    /// From the data directory of a stopped node.
+    /// Exports from the data directory of a stopped node.
     package func write(dataDirectory: String) throws(ImportError) -> Result {
         try converting {
             let directory = try InspectedDirectory(dataDirectory)

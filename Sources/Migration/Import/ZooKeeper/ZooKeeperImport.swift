@@ -18,7 +18,7 @@ package struct ZooKeeperImport {
     /// Whether the file was sent as a whole tree, whatever its name.
     private var isUpload = false
 
-    /// Nil: the tree begins empty.
+    /// The snapshot that was loaded; nil if the tree begins empty.
     private var snapshot: DataFile?
     /// The tree has all transactions up to this one.
     private var zxid: UInt64 = 0
@@ -27,7 +27,8 @@ package struct ZooKeeperImport {
     /// The newest snapshot that could not be used.
     private var skipped: (file: DataFile, error: SourceError)?
     private var snapshotDigest: (zxid: UInt64, value: UInt64)?
-    /// Nil: the files have no digest.
+    /// The last zxid at which the tree was compared with a digest; nil if there was none to
+    /// compare.
     private var comparedZxid: UInt64?
     /// Where the digests began to differ, if the last one does.
     private var digestError: SourceError?
@@ -153,7 +154,8 @@ package struct ZooKeeperImport {
         try refuseUnlessForced(.refused(path: directory.path, reason: text))
     }
 
-    /// 3.4 writes no snapshot before its log has grown.
+    /// Without a snapshot, the logs must reach back to the first transaction. ZooKeeper 3.4 writes
+    /// no snapshot before its log has grown.
     private mutating func checkLogsAreComplete() throws {
         let first = directory.logs.first?.zxid ?? 0
         let isFirstEver = Zxid.counter(of: first) == 1 && Zxid.epoch(of: first) <= 1
@@ -348,7 +350,7 @@ package struct ZooKeeperImport {
 }
 
 extension ImportError {
-    /// From an error of one of the modules below.
+    /// Wraps an error of one of the underlying modules.
     init(any error: any Error, path: String) {
         switch error {
         case let error as ImportError: self = error

@@ -26,7 +26,7 @@ package enum ZooKeeperPosition {
         return min(max(last, directory.snapshots.first?.zxid ?? 0), ImportLimits.indexMax - 1)
     }
 
-    /// Nil without the file. A damaged one vouches for nothing.
+    /// The recorded zxid; nil if the file is missing, and 0 if it is damaged.
     package static func recorded(in dataDirectory: String) throws(DiskError) -> UInt64? {
         guard let text = try FileSystem.contents("\(dataDirectory)/\(fileName)") else { return nil }
         return UInt64(String(decoding: text.dropLast(), as: UTF8.self), radix: 16) ?? 0
