@@ -79,7 +79,7 @@ final class ServerPool {
         )
     }
 
-    /// The time in monotonic milliseconds.
+    /// Monotonic milliseconds.
     var now: Int64 { clock().monotonic }
 
     @discardableResult
@@ -89,10 +89,10 @@ final class ServerPool {
 
     // MARK: Choice
 
+    /// False while the last attempt at every server has failed.
     var isReachable: Bool { list.isReachable }
 
-    /// Whether requests share a connection. False if the server in use is known to need a
-    /// connection for each blocking query.
+    /// False if the server in use is known to need a connection for each blocking query.
     var isMultiplexed: Bool { list.current.flatMap { links[$0] }?.isPlain != true }
 
     /// Adds a server if it responds.
@@ -289,8 +289,7 @@ final class ServerPool {
         return true
     }
 
-    /// The cached addresses of the listed hosts. Missing ones are looked up in the background, for
-    /// the next call.
+    /// Of the listed hosts. It waits for no lookup: the next refusal has the result.
     private func knownAddresses() -> [String: [String]] {
         var known: [String: [String]] = [:]
         for host in list.addresses.map(\.host) {
@@ -340,8 +339,7 @@ final class ServerPool {
         warn("failed to connect to server", about: server, reason: reason)
     }
 
-    /// Logs a warning, and repeats it only after the reason has changed or the server has
-    /// responded.
+    /// Once for each reason, until the server responds.
     func warn(_ message: Logger.Message, about server: HostPort, reason: String) {
         guard !isStopped, warnings.updateValue(reason, forKey: server) != reason else { return }
         logger.warning(message, metadata: ["server": "\(server.text)", "error": "\(reason)"])
