@@ -47,7 +47,7 @@ package struct LoadPath: Hashable, Sendable {
         return bytes.count
     }
 
-    /// The length of the whole parts that two paths of the same space have in common.
+    /// The length in bytes of the leading parts that two paths of the same space share.
     func sharedLength(with other: LoadPath) -> Int {
         var (index, length) = (0, 0)
         let end = min(bytes.count, other.bytes.count)

@@ -13,8 +13,8 @@ package import StateMachine
 /// is random, and in the state. A cluster that begins at level 3 has the same for both.
 ///
 /// A node is never its own peer, a member keeps its number, and a removed number never returns. A
-/// connection counts only from the data directory that belongs to the number, and from one process
-/// at a time: another directory or a copy could vote twice in a term.
+/// member's connections are accepted only from its own data directory, once that is known, and from
+/// one process at a time: another directory or a copy could vote twice in a term.
 package struct Roster: Sendable {
     package enum Action: Equatable, Sendable {
         /// `peerNodes`, or an address in `members`, has changed.

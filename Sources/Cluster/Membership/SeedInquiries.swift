@@ -166,8 +166,8 @@ extension InquiryResponse {
 }
 
 extension MemberEntry {
-    /// Compares the names too, since copies of one new directory may have been given different
-    /// ones.
+    /// Whether both entries are the same server. The directory ID alone does not tell, since copies
+    /// of one new directory may run under different names.
     func isSame(as other: MemberEntry) -> Bool {
         name == other.name && directoryID == other.directoryID
     }

@@ -15,9 +15,9 @@ import StateMachine
 /// Invariants:
 /// - A commit is published before any message that tells of it is sent, and before it is applied.
 ///   So a read on the leader sees every write that another node has acknowledged.
-/// - A request succeeds only by the entry with the index and term at which it was placed.
+/// - A write succeeds only if the entry committed at its index has the term it was appended in.
 /// - A write is sent again only if it is known not to be in the log, so none is applied twice.
-/// - A corrupt state gets no entries and does not lead, but the node still stores and votes.
+/// - A node with a corrupt state neither applies entries nor leads, but still stores and votes.
 ///
 /// Map: `Consensus` owns Raft and the log. Its extensions are `Proposing` (requests of this node's
 /// clients), `Peering` (messages of other nodes), `Storing` (writes to the log), `Comparing`

@@ -35,8 +35,8 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     private var decoder: RequestDecoder
     private var writer = ResponseWriter()
     private var progress = WriteProgress()
-    /// The connection's place in the loop's turns. The receiver may wait in it too, while it asks
-    /// for no parts.
+    /// The lane in which this connection waits for its turn on the event loop. The receiver may
+    /// also wait in it, but only while it asks for no request parts.
     package let lane = Lane(share: .server)
     /// Whether the request has done no more than send its head, which needs no turn.
     private var isAfterHead = false

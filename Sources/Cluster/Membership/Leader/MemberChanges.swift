@@ -69,8 +69,8 @@ extension Planner {
         }
     }
 
-    /// Ends the sessions of a running server. It must apply that while it is still a member, so
-    /// that it can tell the holders of locks.
+    /// Ends the sessions of a running server. The server must apply this command while it is still
+    /// a member, so that it can notify the clients that hold locks.
     private func endSessions(of node: NodeID) -> Steps {
         guard view.isReachable(node), let name = roster[node]?.name else { return [] }
         return [.start(.endSessions(name: name))]

@@ -17,8 +17,8 @@ struct VotePlan {
         view.status.membership.incoming.filter { !dropped.contains($0) } + promoted
     }
 
-    /// Plans to demote the voters to which the ensemble gives no vote. It fails if there are none,
-    /// or until a majority of the ensemble's voters can take over.
+    /// Plans to demote the voters to which the ensemble gives no vote. Returns nil if there are
+    /// none, or if a majority of the ensemble's voters cannot take over yet.
     init?(followingEnsembleIn view: Autopilot.View, promoting learners: [NodeID]) {
         (self.view, promoted, dropped) = (view, learners, view.votersToDemote)
         let intended = view.ensemble.listed.count { !$0.isObserver }
@@ -35,7 +35,7 @@ struct VotePlan {
         for node in failed where view.isDead(node) && voters.count > policy.unlistedVotersMin {
             if view.entry(of: node).map(view.isDropped) == true { dropped.append(node) }
         }
-        // `settledCount` of the dropped lose their votes even if an even number of voters remains.
+        // The first `settledCount` nodes stay in `dropped` even if the voter count becomes even.
         var settledCount = dropped.count
         for node in failed where isReleased(node) { dropIfSpare(node) }
         if !policy.keepsVotersOdd { settledCount = dropped.count }

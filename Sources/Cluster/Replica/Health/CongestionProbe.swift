@@ -28,8 +28,8 @@ struct CongestionProbe {
         return ForwardedProposal(id: Self.id(until: next), payload: LeaderCommands.noChange)
     }
 
-    /// The ID of a probe. It lies above all counted IDs and below their marks, so it matches no
-    /// write.
+    /// The ID of a probe. Bit 52 is above the numbers of forwarded writes and below the bits of
+    /// `ForwardID.Mark`, so the ID matches no write.
     private static func id(until time: Int64) -> ForwardID {
         ForwardID(1 << 52 | UInt64(UInt32(truncatingIfNeeded: time)))
     }

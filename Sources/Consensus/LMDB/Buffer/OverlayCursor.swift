@@ -65,8 +65,8 @@ struct OverlayCursor {
         return file.isPlaced
     }
 
-    /// Returns the lower of the two layers' next rows. If their keys are equal, the frozen layer's
-    /// row is skipped.
+    /// Returns whichever of the two layers' next rows has the smaller key. If the keys are equal,
+    /// the frozen layer's row is skipped.
     private mutating func firstOfLayers() -> (row: BufferedRow, isActive: Bool)? {
         guard let lower = frozen.row else { return active.row.map { ($0, true) } }
         guard let upper = active.row else { return (lower, false) }

@@ -8,8 +8,7 @@ final class StreamTopic {
     var lastMatch: UInt64 = 0
     /// The entry in which `LiveFeed` has last found it.
     var foundIn: UInt64 = 0
-    /// Within `foundIn`: the place before the first match, if the entry is large, and the last
-    /// match.
+    /// The position just before the first match in entry `foundIn`; set only for a large entry.
     var firstFound: EntryBookmark?
     var lastFound: UInt32 = 0
     /// The newest large entry that may concern it, and where.

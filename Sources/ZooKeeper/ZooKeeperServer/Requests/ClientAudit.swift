@@ -33,7 +33,7 @@ struct ClientAudit {
         log.record(event.repeatable)
     }
 
-    /// Logs a write that this node refuses without the log.
+    /// Logs a write that this node refuses without proposing it to Raft.
     func refusal(_ opcode: Opcode, code: ErrorCode) {
         guard let log = loop.audit, log.wants(.init(code), by: opcode.row.audit) else { return }
         log.record(auditEvent("\(opcode)", code: code))
