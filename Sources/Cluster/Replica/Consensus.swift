@@ -218,7 +218,7 @@ package struct Consensus: ~Copyable {
         }
         requestReads(held(requests.barriers), &effects)
         guard !requests.leaseBarriers.isEmpty else { return }
-        if holdsLease {
+        if holdsLease, !defersReads {
             effects.append(.order(.barrier(index: node.commit, requests.leaseBarriers)))
         } else {
             requestReads(held(requests.leaseBarriers), acceptingLease: true, &effects)

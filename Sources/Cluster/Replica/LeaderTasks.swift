@@ -13,6 +13,11 @@ struct LeaderTasks {
     /// This leader's first entry, once it is committed.
     var termStart: LogIndex?
     private var leases = ExpiryClock<Lease>()
+    /// Consul sessions whose end is proposed, and that have not been renewed since.
+    private var ending: Set<Lease> = []
+    /// Reads wait until this entry is committed. A renewal is answered after a read, which must not
+    /// find a session whose end is already in the log.
+    var readsAwait = LogIndex.zero
     /// When to look for unused znodes next; nil until a leader's first tick. As in ZooKeeper, the
     /// first search waits one interval, so that clients that had no server can write to their TTL
     /// znodes.
@@ -38,7 +43,7 @@ struct LeaderTasks {
     mutating func leadershipChanged(isLeader: Bool) {
         termStart = nil
         leases.removeAll()
-        tokenExpiry = .max
+        (ending, readsAwait, tokenExpiry) = ([], .zero, .max)
         guard !isLeader else { return }
         nextContainerCheck = nil
         reaper = TombstoneReaper()
@@ -52,6 +57,12 @@ struct LeaderTasks {
         for session in heartbeats.zooKeeper { leases.renew(.zooKeeper(session), now: now) }
         for session in heartbeats.consul { leases.renew(.consul(session), now: now) }
         for check in heartbeats.checks { leases.renew(.check(check), now: now) }
+    }
+
+    /// Whether one of these renewals is the first for a Consul session whose end is proposed.
+    mutating func takeLateRenewal(among heartbeats: Heartbeats) -> Bool {
+        guard !ending.isEmpty else { return false }
+        return heartbeats.consul.count { ending.remove(.consul($0)) != nil } > 0
     }
 
     /// Starts and stops leases as the state did.
@@ -69,7 +80,9 @@ struct LeaderTasks {
         switch change {
         case .started(let lease, let duration, let holder):
             leases.start(lease, duration: duration, holder: holder, now: now)
-        case .ended(let lease): leases.stop(lease)
+        case .ended(let lease):
+            leases.stop(lease)
+            ending.remove(lease)
         }
     }
 
@@ -109,6 +122,7 @@ struct LeaderTasks {
         var critical: [CheckKey] = []
         for lease in expired {
             if case .critical(let key) = lease { critical.append(key) }
+            if case .consul = lease { ending.insert(lease) }
             let holder = leases.holder(of: lease)
             if let command = LeaderCommands.end(lease, of: holder, term: term.rawValue) {
                 commands.append(command)

@@ -8,13 +8,15 @@ extension Consensus {
         return monotonic - confirmedAt < ReplicaLimits.leaderLeaseMilliseconds
     }
 
-    /// The response to a follower's read that the lease can serve; nil for any other message.
-    func responseByLease(to message: Message) -> Message? {
-        guard case .readRequest(let read) = message.body, read.acceptsLease, holdsLease,
+    /// The response to a follower's read that the lease can serve, or that the follower must repeat
+    /// at its next tick; nil for any other message.
+    func promptResponse(to message: Message) -> Message? {
+        guard case .readRequest(let read) = message.body,
+            defersReads || read.acceptsLease && holdsLease,
             message.term == leadership?.term
         else { return nil }
         // Nobody has been told of a later commit.
-        let body = Message.Body.readResponse(read, index: publishedCommit)
+        let body = Message.Body.readResponse(read, index: defersReads ? nil : publishedCommit)
         return Message(from: node.id, to: message.from, term: message.term, body: body)
     }
 }

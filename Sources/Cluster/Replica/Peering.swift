@@ -10,7 +10,7 @@ extension Consensus {
         _ message: Message,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        if let response = responseByLease(to: message) { return effects.append(.send([response])) }
+        if let response = promptResponse(to: message) { return effects.append(.send([response])) }
         confirmRenewals(by: message)
         do { try node.step(message) } catch {
             if case .storage = error { throw .raft(error) }
@@ -24,7 +24,7 @@ extension Consensus {
         from peer: NodeID,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        if leadership?.role == .leader { tasks.renew(requests.heartbeats, now: now) }
+        if leadership?.role == .leader { renewAsLeader(requests.heartbeats) }
         guard let first = requests.proposals.first?.id else { return }
         var hasGap = !chainEnds.admits(first, from: peer, in: node.leadership.term)
         var responses: [ForwardResponse] = []

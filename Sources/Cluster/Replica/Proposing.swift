@@ -235,7 +235,7 @@ extension Consensus {
         _ effects: inout [ConsensusEffect]
     ) {
         guard !requests.isEmpty else { return }
-        guard let leader = leadership?.leader, !unreachable.contains(leader) else {
+        guard let leader = leadership?.leader, !unreachable.contains(leader), !defersReads else {
             for request in requests { pending.hold(request.origin, until: request.deadline) }
             return
         }

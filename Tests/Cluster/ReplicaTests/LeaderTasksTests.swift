@@ -1,3 +1,4 @@
+import Bytes
 import LogCommands
 import Raft
 import Testing
@@ -46,6 +47,19 @@ import Testing
         #expect(expired(late) == [lease])
         let proposes = late.contains { if case .propose = $0 { true } else { false } }
         #expect(proposes)
+    }
+
+    @Test func `a renewal is late once the session's end is proposed`() {
+        var (tasks, heartbeats) = (tasks(), Heartbeats())
+        heartbeats.consul = ["s"]
+        var report = ApplyReport(applied: LogIndex(2))
+        report.leases = [.started(.consul("s"), durationMilliseconds: 1_000)]
+        tasks.update(report, now: 0)
+        func isLate(at time: Int64) -> Bool {
+            _ = tasks.tick(now: time, wall: 0, term: Term(1), applied: LogIndex(2))
+            return tasks.takeLateRenewal(among: heartbeats)
+        }
+        #expect([900, 1_100, 1_200].map(isLate) == [false, true, false])
     }
 
     @Test func `a new leader forgets the leases of an earlier term`() {

@@ -67,9 +67,17 @@ extension Consensus {
     /// Passes renewals of this node's clients to the leader, if there is one.
     mutating func renew(_ heartbeats: Heartbeats, _ effects: inout [ConsensusEffect]) {
         guard let leader = leadership?.leader, !heartbeats.isEmpty else { return }
-        guard leader != node.id else { return tasks.renew(heartbeats, now: now) }
+        guard leader != node.id else { return renewAsLeader(heartbeats) }
         effects.append(.forward(to: leader, ForwardedRequests(heartbeats: heartbeats)))
     }
+
+    mutating func renewAsLeader(_ heartbeats: Heartbeats) {
+        tasks.renew(heartbeats, now: now)
+        if tasks.takeLateRenewal(among: heartbeats) { tasks.readsAwait = node.status().last }
+    }
+
+    /// Whether a renewal came too late, and its session's end is not committed yet.
+    var defersReads: Bool { publishedCommit < tasks.readsAwait }
 
     mutating func confirmRenewals(_ effects: inout [ConsensusEffect]) {
         let read = ReadID(lastRead.rawValue + 1)

@@ -325,8 +325,8 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         let now = loop.replica.clock.monotonic()
         let tag = phase.awaitBarrier(read, ledTerm: ledTerm, since: now)
         switch wait {
-        case .leaseBarrier: loop.replica.leaseBarrier(from: slot, tag: tag)
-        case .barrier, .nothing: loop.replica.barrier(from: slot, tag: tag)
+        case .leaseBarrier, .nothing: loop.replica.leaseBarrier(from: slot, tag: tag)
+        case .barrier: loop.replica.barrier(from: slot, tag: tag)
         }
     }
 

@@ -115,6 +115,8 @@ enum SessionHandler {
         // Also before the wait, which lasts while a large entry is on its way to this server.
         if let found, found.definition.ttlMilliseconds > 0 {
             loop.replica.touch(consulSession: found.definition.id)
+            // Even a leader waits, since it may have just proposed the session's end.
+            if !request.hasWaited { return .wait(request, .leader) }
         }
         if let wait = request.wait(for: .leader, on: loop) { return wait }
         guard let record = found else { return .respond(notFound(id)) }
