@@ -4,9 +4,11 @@ import Testing
 
 /// A leader whose full links broke in turn never heard both followers at once, and so it stayed.
 @Suite struct NarrowLinkTests {
-    /// The entries of both followers are late. The first follower has just been heard.
-    private func stepsDown(secondSilentTicks: UInt64, mayLead: [Bool]) throws -> Bool {
-        let (limits, index, now) = (RaftLimits(), LogIndex(1), UInt64(1_000))
+    /// An entry was sent to both followers at tick 0. The first follower has just been heard.
+    private func stepsDown(secondSilentTicks: UInt64, mayLead: [Bool], now: UInt64 = 1_000) throws
+        -> Bool
+    {
+        let (limits, index) = (RaftLimits(), LogIndex(1))
         let voters = Membership(voters: [NodeID(1), NodeID(2), NodeID(3)])
         let leader = try Member(id: NodeID(1), restored: .bootstrap(voters), limits: limits)
         let append = Message.Append(
@@ -34,6 +36,10 @@ import Testing
     @Test func `a leader steps down while one follower reconnects or lags`() throws {
         #expect(try stepsDown(secondSilentTicks: 100, mayLead: [true, true]))
         #expect(try stepsDown(secondSilentTicks: 0, mayLead: [true, false]))
+    }
+
+    @Test func `a leader stays if the follower with the good link has died`() throws {
+        #expect(try !stepsDown(secondSilentTicks: 100, mayLead: [true, true], now: 120))
     }
 
     @Test func `a leader stays if the others could elect nobody`() throws {

@@ -25,7 +25,12 @@ extension RaftNode {
     /// They also fall behind by different amounts, so it is enough that one of them may lead.
     private var canOthersElect: Bool {
         let silenceMax = 2 * limits.transitTimeouts * limits.electionTicks
-        let alive = tracker.peers.filter { $0.fitness != nil && now - $0.contactTick < silenceMax }
+        let alive = tracker.peers.filter { peer in
+            // A follower that falls silent on a good link has probably died.
+            let isFull = peer.transit.overrun > 0 || peer.brokenTransfers > 1
+            let silence = now - peer.contactTick
+            return peer.fitness != nil && silence < (isFull ? silenceMax : timeout.ticks)
+        }
         return alive.contains { $0.fitness?.mayLead == true }
             && memberships.current.isQuorum { node in alive.contains { $0.id == node } }
     }
