@@ -185,7 +185,9 @@ package struct Consensus: ~Copyable {
         switch task {
         case .reportExpired(let leases): effects.append(.expired(leases))
         case .scan(let scan): effects.append(.order(.chores(scan)))
-        case .propose(let commands): try propose(commands, &effects)
+        case .propose(let commands):
+            try propose(commands, &effects)
+            tasks.lastProposed = node.status().last
         }
     }
 

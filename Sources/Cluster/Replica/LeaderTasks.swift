@@ -15,6 +15,8 @@ struct LeaderTasks {
     private var leases = ExpiryClock<Lease>()
     /// Consul sessions whose end is proposed, and that have not been renewed since.
     private var ending: Set<Lease> = []
+    /// The end of the log after these tasks last proposed something in this term.
+    var lastProposed = LogIndex.zero
     /// Reads wait until this entry is committed. A renewal is answered after a read, which must not
     /// find a session whose end is already in the log.
     var readsAwait = LogIndex.zero
@@ -43,7 +45,7 @@ struct LeaderTasks {
     mutating func leadershipChanged(isLeader: Bool) {
         termStart = nil
         leases.removeAll()
-        (ending, readsAwait, tokenExpiry) = ([], .zero, .max)
+        (ending, lastProposed, readsAwait, tokenExpiry) = ([], .zero, .zero, .max)
         guard !isLeader else { return }
         nextContainerCheck = nil
         reaper = TombstoneReaper()

@@ -73,7 +73,7 @@ extension Consensus {
 
     mutating func renewAsLeader(_ heartbeats: Heartbeats) {
         tasks.renew(heartbeats, now: now)
-        if tasks.takeLateRenewal(among: heartbeats) { tasks.readsAwait = node.status().last }
+        if tasks.takeLateRenewal(among: heartbeats) { tasks.readsAwait = tasks.lastProposed }
     }
 
     /// Whether a renewal came too late, and its session's end is not committed yet.
