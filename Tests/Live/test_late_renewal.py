@@ -1,4 +1,4 @@
-"""A renewal that came between the proposal of a session's expiry and its commit got 200, and the session still ended."""
+"""A renewal between the proposal of a session's expiry and its commit got 200, and the session still ended."""
 
 import pytest
 import requests
