@@ -26,7 +26,7 @@ def needs(folder, failing):
 def test_a_failure_of_apt_shows_its_cause_and_the_command_to_run(tmp_path, failing):
     done = needs(tmp_path, failing)
     assert done.returncode == 1 and "E: the cause" in done.stderr
-    assert "git" in done.stderr.partition("apt-get update && apt-get install")[2].split()
+    assert "git" in done.stderr.partition("apt-get update; apt-get install")[2].split()
 
 
 def test_a_package_that_cannot_be_installed_does_not_stop_the_others(tmp_path):
