@@ -136,7 +136,7 @@ extension Roster {
     package func accepts(_ hello: PeerHello) -> Bool {
         guard exclusion == nil, let place = peers.index(forKey: hello.from) else { return false }
         if let link = peers.values[place].link { return link.run == hello.credentials?.run }
-        return peers.values[place].isMissing || peers.values[place].entry.address == hello.address
+        return peers.values[place].mayBe(at: hello.address)
     }
 
     func isOtherProcess(_ run: UInt64?, than peer: Peer) -> Bool {

@@ -14,7 +14,7 @@ struct Peer: Sendable {
     var entry: MemberEntry
     var link: Link?
     /// Whether the member responded neither at `entry.address` nor at `recordedAddress`, and was
-    /// not reached since. Only then may a process at another address take its place. Both are
+    /// not reached since. Only then may a process at a third address take its place. Both are
     /// tried because either may be outdated after a restart.
     private(set) var isMissing = false
     /// Which of those two addresses have failed since the member was last reached.
@@ -36,6 +36,12 @@ struct Peer: Sendable {
     }
 
     var nextAddress: String { candidates[0] }
+
+    /// Whether a process at this address counts as the member while there is no link to compare.
+    func mayBe(at address: String) -> Bool {
+        isMissing || address == entry.address
+            || address == recordedAddress && failedAddresses.contains(entry.address)
+    }
 
     /// Tries this address too: next if the member is missing, otherwise after the known ones.
     /// - Parameter isCertain: whether the address comes from the member or from its new record.
@@ -79,6 +85,7 @@ struct Peer: Sendable {
         guard let address = HostPort(text)?.text, address != recordedAddress else { return false }
         recordedAddress = address
         guard address != entry.address else { return false }
+        failedAddresses.removeAll { $0 == address }
         defer { isMissing = false }
         return hint(address, isCertain: true)
     }

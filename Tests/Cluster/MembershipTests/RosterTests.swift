@@ -101,6 +101,26 @@ import Testing
         #expect(member.accepts(hello) && member.nextAddress(of: NodeID(2)) == "new:1")
     }
 
+    @Test func `the record of a move does not cut off the member that has moved`() {
+        var member = roster(entry(1))
+        var mover = roster(moved(2, to: "new:1"), run: 2)
+        let hello = mover.hello(to: NodeID(1), for: .messages)
+        mover.connect(to: &member)
+        member.failed(toReach: NodeID(2), at: "h2:1", nil, now: 0)
+        member.update([record(moved(2, to: "new:1"))])
+        #expect(member.accepts(hello))
+    }
+
+    @Test func `an address that is recorded again is tried again`() {
+        var member = roster(entry(1))
+        let hello = roster(moved(2, to: "copy:1"), run: 2).hello(to: NodeID(1), for: .messages)
+        member.update([record(moved(2, to: "first:1"))])
+        member.failed(toReach: NodeID(2), at: "first:1", nil, now: 0)
+        for address in ["second:1", "first:1"] { member.update([record(moved(2, to: address))]) }
+        member.failed(toReach: NodeID(2), at: "h2:1", nil, now: 0)
+        #expect(!member.accepts(hello) && member.nextAddress(of: NodeID(2)) == "first:1")
+    }
+
     @Test func `a copy is refused, and gives up`() {
         var member = roster(entry(1))
         var original = roster(entry(2))
