@@ -153,6 +153,8 @@ extension ServerConfiguration {
             warnings.append(
                 "\(other.name) at \(other.address.host) cannot reach this node: bind is \(bind)"
             )
+        } else if let warning = listedHostWarning {
+            warnings.append(warning)
         }
         if let own = ownMember, own.address.port != ownPeerPort {
             warnings.append(
@@ -168,6 +170,18 @@ extension ServerConfiguration {
         }
         warnings += telemetry.warnings + valueWarnings
         return warnings + consulWarnings + [settings.unusedWarning].compactMap { $0 }
+    }
+
+    /// Warns if the node seems to have moved while `cluster`, which decides what it tells the other
+    /// servers, has its former address. Host names are not compared, since they may resolve to it.
+    private var listedHostWarning: String? {
+        guard let host = ownMember?.address.host, !HostText.isWildcard(host), host != bind,
+            let listed = IPAddress(ByteString(host)),
+            let own = IPAddress(ByteString(advertise)), listed != own
+        else { return nil }
+        return "the other servers look for this node at \(host), as \(Setting.cluster.flag) says, "
+            + "and not at \(advertise); correct \(Setting.cluster.flag), or set "
+            + "\(Setting.advertise.flag) \(host) if that address leads here"
     }
 
     private var consulWarnings: [String] {
