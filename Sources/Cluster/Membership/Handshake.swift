@@ -95,7 +95,9 @@ extension Roster {
         }
         exclude(
             "\(text); this node runs on a copy of that member's data directory; not serving. "
-                + "Stop it; to add a node, start it with --join and an empty data directory"
+                + "Stop it; to add a node, start it with --join and an empty data directory; "
+                + "to move the member, stop both processes, copy the directory again, and start "
+                + "only this one"
         )
     }
 
