@@ -36,6 +36,9 @@ package struct SeededBug: Sendable, CustomStringConvertible {
         each(WatchMutant.self, mode: "--watches") { mutant, seed, isIdle, path in
             try WatchRun(seed: seed, mutant: isIdle ? nil : mutant, directory: path).run()
         },
+        each(RoomMutant.self, mode: "--room") { mutant, seed, isIdle, path in
+            try RoomRun(seed: seed, mutant: isIdle ? nil : mutant, directory: path).run()
+        },
     ].flatMap { $0 }
 
     private static func each<Bug: CaseIterable & RawRepresentable<String> & Sendable>(

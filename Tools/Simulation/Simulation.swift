@@ -18,7 +18,8 @@
 /// find. `Clients/` has the clients, `Checks/` the checks. `AgentRun` has machines with agents
 /// in place of the clients, `RestoreRun` operators who restore snapshots, `ProtectionRun` one who
 /// changes the servers' ACL settings. A `Fleet` has no clients, but the leader's driver and a
-/// network with bandwidth; `EnsembleRun`, `RolloutRun` and `LinkRun` use it.
+/// network with bandwidth; `EnsembleRun`, `RolloutRun` and `LinkRun` use it. `RoomRun` has small
+/// disks.
 ///
 /// `SeededBug` lists the mutants of all these runs. A `Scenario` scripts the faults for one that
 /// random faults seldom show.

@@ -27,6 +27,7 @@ struct RoostSim: ParsableCommand {
               roost-sim --agents --seeds 200   agents that crash, are replaced and are cut off
               roost-sim --restores --seeds 200 snapshots that are restored under faults
               roost-sim --protection           servers that gain and lose their ACL settings
+              roost-sim --room --seeds 50      small disks, with late or failing snapshots
               roost-sim --watches --seeds 30   blocking queries of every route under faults
 
             EXIT CODES
@@ -98,6 +99,9 @@ struct RoostSim: ParsableCommand {
     @Flag(help: "Simulate blocking queries of every route.")
     var watches = false
 
+    @Flag(help: "Simulate small disks, with late or failing snapshots.")
+    var room = false
+
     @Flag(help: "Print the summary as one JSON line.")
     var json = false
 
@@ -114,7 +118,7 @@ struct RoostSim: ParsableCommand {
         let modes = [
             ("--members", members), ("--ensemble", ensemble), ("--agents", agents),
             ("--rollouts", rollouts), ("--protection", protection), ("--links", links),
-            ("--watches", watches),
+            ("--watches", watches), ("--room", room),
         ].filter(\.1).map(\.0)
         if !rollouts, steps != nil || plan != nil {
             throw ValidationError("--steps and --plan need --rollouts")
@@ -148,6 +152,7 @@ struct RoostSim: ParsableCommand {
         if agents { return try AgentSeedRun(options: self).run() }
         if restores { return try RestoreSeedRun(options: self).run() }
         if watches { return try WatchSeedRun(options: self).run() }
+        if room { return try RoomSeedRun(options: self).run() }
         if protection { return try ProtectionSeedRun(options: self).run() }
         var campaign = SeedSweep(nodes: nodes, directory: directory)
         campaign.mutant = mutant.flatMap { Mutant(rawValue: $0) }

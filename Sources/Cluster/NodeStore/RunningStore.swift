@@ -14,7 +14,8 @@ import Synchronization
 ///
 /// Map: `OpenedStore` opens and repairs the state at a start. `Driver/` decides, without any I/O.
 /// `StateFileWorker` and `SnapshotWorker` perform its jobs, and `AppliedState` is the applier's
-/// side. `CurrentState` and `RaftLogMetadata` are what other threads may read.
+/// side. `CurrentState` and `RaftLogMetadata` are what other threads may read. `SnapshotVolume`
+/// measures the disk's room.
 package final class RunningStore: Sendable {
     /// What differs between a server and the simulator. Any thread may call the functions.
     package struct Surroundings: Sendable {
@@ -40,6 +41,7 @@ package final class RunningStore: Sendable {
     package let currentState: CurrentState
     package let logMetadata: RaftLogMetadata
     let snapshots: SnapshotStore
+    let slots: SlotPool
     let history: History
     let replica: Mailbox<ReplicaInput>
     let surroundings: Surroundings
@@ -59,7 +61,9 @@ package final class RunningStore: Sendable {
     ) {
         currentState = CurrentState(opened.state.environment)
         logMetadata = RaftLogMetadata(opened.sources.log)
-        snapshots = opened.sources.snapshots
+        let log = opened.sources.log
+        (snapshots, slots) = (opened.sources.snapshots, log.slots)
+        let covered = log.newestManifest?.index ?? log.beginning
         (self.history, self.replica, self.surroundings) = (history, replica, surroundings)
         divergenceMarker = DivergenceMarker(directory: opened.state.path)
         let start = StorageDriver.Start(
@@ -68,12 +72,16 @@ package final class RunningStore: Sendable {
             memoryBytes: opened.sources.settings.memoryBytes,
             snapshotLogBytesMin: snapshotLogBytesMin,
             isVerified: opened.state.isVerified,
-            isCorrupt: opened.divergence != nil
+            isCorrupt: opened.divergence != nil,
+            owesSnapshot: covered.next < logMetadata.committed.range.first
         )
         driver = Mutex(StorageDriver(start, now: surroundings.now()))
     }
 
     package var figures: CheckpointFigures { drive { driver, now in driver.figures(now: now) } }
+
+    /// Why the last attempt to take a snapshot has failed; nil if it has not.
+    package var snapshotFailure: SnapshotError? { drive { driver, _ in driver.snapshotFailure } }
 
     package func handle(_ event: StorageEvent) {
         switch event {
@@ -145,8 +153,12 @@ package final class RunningStore: Sendable {
             for waiter in answered { waiter.completion(succeeded) }
         case .notice(let notice):
             surroundings.notice(notice)
-            guard case .room(let isFull) = notice else { return }
-            replica.post(.stateRoom(isFull ? StorageNotice.fullText : nil))
+            switch notice {
+            case .room(let isFull): replica.post(.stateRoom(isFull ? StorageNotice.fullText : nil))
+            case .pace(let pace): replica.post(.pace(pace))
+            case .droppingLog(let index): replica.post(.dropLog(through: index))
+            default: break
+            }
         }
     }
 }

@@ -1,6 +1,5 @@
 import HistoryStore
 import LMDB
-import Platform
 import Raft
 package import RaftStore
 package import Replica
@@ -13,9 +12,12 @@ package final class SnapshotWorker {
     package private(set) var copier: SnapshotCopier?
     private let store: RunningStore
     private let sharedStatus: SharedStatus
+    private let volume: any SnapshotVolume
+    private var nextRoomCheck = Int64.min
+    private var keptFreeBytes = 0
 
-    package init(store: RunningStore, sharedStatus: SharedStatus) {
-        (self.store, self.sharedStatus) = (store, sharedStatus)
+    package init(store: RunningStore, volume: any SnapshotVolume, sharedStatus: SharedStatus) {
+        (self.store, self.volume, self.sharedStatus) = (store, volume, sharedStatus)
     }
 
     private var snapshots: SnapshotStore { store.snapshots }
@@ -36,6 +38,7 @@ package final class SnapshotWorker {
     package func step(by performer: (SnapshotJob) throws(SnapshotError) -> SnapshotOutcome)
         -> Int64?
     {
+        keepRoomIfDue()
         let stateBytes = store.surroundings.stateBytes(store.currentState.environment)
         let lastIndex = LogIndex(sharedStatus.current.last)
         let isRestoring = self.isRestoring
@@ -68,9 +71,7 @@ package final class SnapshotWorker {
         switch job {
         case .lookFor(let manifest): if try !snapshots.has(manifest) { return .missing }
         case .prune(let recorded): try prune(recorded: recorded)
-        case .beginCopy(let stateBytes):
-            try makeRoom(forBytes: stateBytes)
-            copier = try SnapshotCopier(store.currentState.environment, to: snapshots.copyPath)
+        case .beginCopy(let stateBytes): try beginCopy(stateBytes: stateBytes)
         case .copy(let bytes): if try copier?.advance(bytesMax: bytes) == true { return .complete }
         case .flushHistory: store.history.upkeep.flush()
         case .seal: return .sealed(try seal(pace: pace))
@@ -89,6 +90,7 @@ package final class SnapshotWorker {
     /// A snapshot that is ahead of the state stays, since the applier may still have to install it.
     /// After a full disk, the log can record several of a leader's snapshots at once.
     private func prune(recorded: [SnapshotManifest]) throws(SnapshotError) {
+        nextRoomCheck = .min
         guard let newest = recorded.last?.index else { return }
         let applied = store.drive { driver, _ in driver.applied }
         let ahead = try snapshots.list().filter { applied < $0.index && $0.index < newest }
@@ -96,13 +98,15 @@ package final class SnapshotWorker {
     }
 
     /// Deletes history if the snapshot needs its space, since the log grows until one is taken.
-    private func makeRoom(forBytes stateBytes: Int) throws(SnapshotError) {
-        let (path, reserve) = (snapshots.directory, StorageLimits.snapshotFreeBytesMin)
-        do throws(DiskError) {
-            let usable = max(try FileSystem.space(at: path).freeBytes - reserve, 0)
-            store.history.upkeep.freeSpace(byteCount: stateBytes - usable, at: path)
-        } catch { throw .disk(error) }
-        try SnapshotStore.checkRoom(for: stateBytes, leaving: reserve, at: path)
+    private func beginCopy(stateBytes: Int) throws(SnapshotError) {
+        // The file comes first, so that nothing is given up for a copy that cannot be written.
+        copier = try SnapshotCopier(store.currentState.environment, to: snapshots.copyPath)
+        let facts = try roomFacts(stateBytes: stateBytes, recorded: [])
+        let missing = facts.bytesToBegin - facts.space.freeBytes
+        if missing <= facts.space.historyBytes { dropHistory(byteCount: missing) }
+        let space = try volume.measure(recorded: [])
+        guard space.freeBytes + space.copiedBytes < facts.bytesToBegin else { return }
+        throw .noRoom(path: snapshots.directory, wanted: stateBytes, free: space.freeBytes)
     }
 
     private func seal(pace: (Int) -> Void) throws(SnapshotError) -> SnapshotManifest {
@@ -116,7 +120,61 @@ package final class SnapshotWorker {
             }
         } pace: { byteCount throws(SnapshotError) in
             if store.drive({ driver, _ in driver.isSnapshotCancelled }) { throw .cancelled }
+            keepRoomIfDue()
             pace(byteCount)
         }
+    }
+
+    // MARK: Room
+
+    private func keepRoomIfDue() {
+        let now = store.surroundings.now()
+        guard now >= nextRoomCheck else { return }
+        do throws(StoreError) {
+            guard let decision = try decideRoom() else { return }
+            try perform(decision)
+        } catch { store.surroundings.notice(.keepingRoomFailed(error)) }
+        nextRoomCheck = now + StorageLimits.checkMilliseconds
+    }
+
+    private func decideRoom() throws(StoreError) -> RoomDecision? {
+        let recorded = store.logMetadata.snapshots
+        let stateBytes = store.surroundings.stateBytes(store.currentState.environment)
+        var facts: RoomFacts
+        do { facts = try roomFacts(stateBytes: stateBytes, recorded: recorded) } catch {
+            throw StoreError(error)
+        }
+        if facts.refusesWrites { facts.canReturnSlots = try store.slots.canReturn() }
+        return store.drive { driver, now in driver.decideRoom(facts, recorded: recorded, now: now) }
+    }
+
+    private func roomFacts(stateBytes: Int, recorded: [SnapshotManifest]) throws(SnapshotError)
+        -> RoomFacts
+    {
+        RoomFacts(
+            space: try volume.measure(recorded: recorded),
+            log: store.slots.use,
+            // A state that cannot be measured has the largest size, and sums must not overflow.
+            stateBytes: min(stateBytes, .max / 8),
+            refusesWrites: store.slots.room != .normal
+                || store.drive { driver, _ in driver.isReportedFull },
+            isBehind: sharedStatus.current.lag != nil,
+            isRestoring: isRestoring
+        )
+    }
+
+    private func perform(_ decision: RoomDecision) throws(StoreError) {
+        keptFreeBytes = decision.keptFreeBytes
+        store.slots.keepFree(bytes: keptFreeBytes)
+        if decision.dropsOlderSnapshot { store.replica.post(.dropOlderSnapshot) }
+        dropHistory(byteCount: decision.droppedHistoryBytes)
+        if decision.returnsSlots { try store.slots.returnSurplus() }
+    }
+
+    /// The freed room is for the snapshot, so the log must not take it before the next decision.
+    private func dropHistory(byteCount: Int) {
+        guard byteCount > 0 else { return }
+        if keptFreeBytes > 0 { store.slots.keepFree(bytes: keptFreeBytes + byteCount) }
+        volume.dropHistory(byteCount: byteCount)
     }
 }

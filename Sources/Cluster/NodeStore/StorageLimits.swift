@@ -33,6 +33,12 @@ package enum StorageLimits {
     /// After this long without a snapshot, a log of an eighth of the state makes one due.
     static let oldSnapshotMilliseconds: Int64 = 600_000
     static let oldSnapshotLogDivisor = 8
+    /// How long a file system may take to count the blocks of a deleted file as free.
+    static let roomSettlingMilliseconds: Int64 = 5_000
+    /// Writers are slowed so that the log's headroom lasts at least this long.
+    static let headroomMillisecondsMin: Int64 = 2_000
+    /// How long `WritePace.slowest` takes to write `snapshotFreeBytesMin`.
+    static let reserveSecondsAtSlowestPace = 32
     /// The pause after a failed snapshot.
     static let snapshotRetryMilliseconds: Int64 = 5_000
 }

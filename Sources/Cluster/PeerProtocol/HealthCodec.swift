@@ -5,7 +5,7 @@ import Replica
 /// What a member says of its health. Sent only if `PeerWelcome.exchangesHealth`.
 ///
 ///     | flags 1: bit 0 is sound, 1 has space, 2 is current, 3 is ready, 4 is stopping,
-///     |          5 the cluster is out of space
+///     |          5 the cluster is out of space, 6 and 7 the pace, which older versions ignore
 ///     | run 8 | count, contacts | count, granted stops |
 ///
 /// Counts and members are varints.
@@ -15,7 +15,7 @@ enum HealthCodec {
             health.isSound, health.hasSpace, health.isCurrent, health.isReady, health.isStopping,
             health.isClusterOutOfSpace,
         ]
-        var flags: UInt8 = 0
+        var flags = health.pace.rawValue << 6
         for (bit, isSet) in bits.enumerated() where isSet { flags |= 1 << bit }
         writer.integer(flags)
         writer.integer(health.run)
@@ -35,6 +35,7 @@ enum HealthCodec {
         health.isReady = flags & 8 != 0
         health.isStopping = flags & 16 != 0
         health.isClusterOutOfSpace = flags & 32 != 0
+        health.pace = WritePace(rawValue: flags >> 6) ?? .unlimited
         health.run = try reader.integer()
         health.contacts = try nodes(&reader)
         health.grantedStops = try nodes(&reader)

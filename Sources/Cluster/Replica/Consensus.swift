@@ -67,6 +67,7 @@ package struct Consensus: ~Copyable {
     var stamps: StampClock
     /// Why the state's disk accepts no writes; nil if it does.
     var stateDiskError: String?
+    var ownPace = WritePace.unlimited
     var corruption: CorruptionCheck
     /// The leader's snapshot that is to replace a corrupt state.
     var replacement: SnapshotManifest?

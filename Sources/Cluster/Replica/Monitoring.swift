@@ -45,6 +45,7 @@ extension Consensus {
         _ effects: inout [ConsensusEffect]
     ) {
         var own = own
+        own.pace = ownPace
         own.hasSpace = node.hasSpace && backlog.writes.isEmpty
         own.isClusterOutOfSpace =
             status.leader.flatMap(healthExchange.health(of:))?.isClusterOutOfSpace
@@ -52,6 +53,17 @@ extension Consensus {
         for peer in healthExchange.tick(own, status: status) {
             effects.append(.health(to: peer, healthExchange.own))
         }
+    }
+
+    /// How many bytes this node's clients may write in a second; nil if there is no limit.
+    func bytesPerSecondMax(_ status: Status) -> Int? {
+        guard let leader = status.leader else { return nil }
+        let (own, exchange) = (ownPace, healthExchange)
+        let pace = WritePace.common(leader: leader, membership: status.membership) { member in
+            if member == status.id { return own }
+            return exchange.health(of: member).flatMap { $0.hasSpace ? $0.pace : nil }
+        }
+        return pace == .unlimited ? nil : pace.factor * limits.slowestBytesPerSecond
     }
 
     mutating func publishForgotten(_ effects: inout [ConsensusEffect]) {

@@ -163,6 +163,8 @@ package struct ReplicaDriver: ~Copyable {
         let isOutOfSpace = consensus.healthExchange.own.isClusterOutOfSpace
         sharedStatus.update { $0.isClusterOutOfSpace = isOutOfSpace }
         isSteeringDue = true
+        let rate = consensus.bytesPerSecondMax(status)
+        gate.allowance.renew(bytes: rate.map { $0 * Int(tickMilliseconds) / 1_000 })
         let waits = gate.takeWaits()
         if !waits.isEmpty { post(.waited(waits)) }
         surroundings.tellStorage(.snapshotsRecorded(consensus.log.manifests))

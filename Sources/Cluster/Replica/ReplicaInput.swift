@@ -39,6 +39,12 @@ package enum ReplicaInput: Sendable {
     case addressesChanged
     /// Why the state's disk is full; nil when it has room again.
     case stateRoom(String?)
+    /// How fast this node's log may grow.
+    case pace(WritePace)
+    /// Room is short: only the newest snapshot is to be kept, and only the log after it.
+    case dropOlderSnapshot
+    /// The log is to make way for a snapshot. The state's file has these entries, and is verified.
+    case dropLog(through: LogIndex)
     /// A snapshot is on the disk and verified.
     indirect case snapshotTaken(SnapshotManifest)
     case stop
@@ -83,6 +89,9 @@ extension Consensus {
         case .digestReport(let report, let peer): handle(report, from: peer)
         case .digestReply(let reply, let peer): handle(reply, from: peer, &effects)
         case .stateRoom(let reason): setStateRoom(reason)
+        case .pace(let pace): ownPace = pace
+        case .dropOlderSnapshot: backlog.dropsOlderSnapshot = true
+        case .dropLog(let index): backlog.checkpoint = index
         case .snapshotTaken(let manifest): snapshotTaken(manifest)
         case .removed, .excluded, .addressesChanged, .steer, .stop: break
         }

@@ -25,6 +25,8 @@ package struct ReplicaLimits: Sendable {
     /// If no write has left the window for this long, the window holds nothing back, so that the
     /// log's own refusals and timeouts reach the clients.
     static let stalledWindowMilliseconds: Int64 = 2_000
+    /// What a node's clients may write in a second at `WritePace.slowest`.
+    package var slowestBytesPerSecond = 1 << 20
     /// Waiting writes are released in this many parts of the window, so that storing and applying
     /// overlap.
     static let windowParts = 2

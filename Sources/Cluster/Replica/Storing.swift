@@ -8,6 +8,9 @@ struct StorageBacklog {
     var writes: [LogWrite] = []
     /// The newest snapshot that is not on record.
     var snapshot: SnapshotManifest?
+    /// What the log is to give up for room; see `ReplicaInput`.
+    var dropsOlderSnapshot = false
+    var checkpoint: LogIndex?
     /// Whether upkeep has found the disk full since the last tick.
     var pausesUpkeep = false
 
@@ -79,6 +82,7 @@ extension Consensus {
     /// is always another write.
     var takesWrite: Bool {
         writeUnderWay == nil && (backlog.snapshot == nil || dueSnapshot == nil)
+            && (!backlog.dropsOlderSnapshot || soleSnapshot == nil)
     }
 
     private mutating func postpone(_ write: LogWrite) {
@@ -150,6 +154,7 @@ extension Consensus {
         }
         refuse(pending.skip(upTo: snapshot.index, term: snapshot.term), .noLeader, &effects)
         let isCorrupt = corruption.isCorrupt
+        compactedUpTo = min(compactedUpTo, manifest.index)
         corruption.replacementBegan(at: manifest.index, commit: node.commit)
         effects.append(.order(isCorrupt ? .refill(manifest) : .install(manifest)))
     }
@@ -168,16 +173,34 @@ extension Consensus {
         return manifest
     }
 
+    /// The newest snapshot, if it is due to become the only one.
+    private var soleSnapshot: SnapshotManifest? {
+        guard backlog.dropsOlderSnapshot, !backlog.pausesUpkeep, let newest = log.newestManifest,
+            mayDrop(upTo: newest.index)
+        else { return nil }
+        return newest
+    }
+
+    private func mayDrop(upTo index: LogIndex) -> Bool {
+        corruption.divergence == nil && index <= min(node.status().applied, node.settled)
+    }
+
     /// Call it when `advance` has no write. The owner passes the result to `log.perform`, and then
     /// calls `finish`. Turns may go on in between, so that a slow flush delays no heartbeat.
     package mutating func beginUpkeep() -> LogUpkeep? {
         guard writeUnderWay == nil, !backlog.pausesUpkeep else { return nil }
         if backlog.snapshot != nil { backlog.snapshot = dueSnapshot }
-        guard backlog.snapshot != nil || log.hasGarbage else { return nil }
+        if let index = backlog.checkpoint.take(), mayDrop(upTo: index) {
+            log.compact(upToCheckpoint: index)
+            compacted(upTo: index)
+        }
+        let sole = soleSnapshot
+        backlog.dropsOlderSnapshot = false
+        guard backlog.snapshot != nil || sole != nil || log.hasGarbage else { return nil }
         writeUnderWay = .upkeep(ticks: 0)
         running.beginWrite()
         return backlog.snapshot.map { .record($0, keeping: ReplicaLimits.snapshotsOnRecord) }
-            ?? .collectGarbage
+            ?? sole.map { .record($0, keeping: 1) } ?? .collectGarbage
     }
 
     /// Call `advance` afterwards.
@@ -194,6 +217,8 @@ extension Consensus {
         if let error {
             guard case .diskFull = error else { throw .log(error) }
             backlog.pausesUpkeep = true
+        } else if case .record(let manifest, keeping: 1) = upkeep {
+            if mayDrop(upTo: manifest.index) { try compact(upTo: manifest.index) }
         } else if case .record(let manifest, _) = upkeep {
             if backlog.snapshot == manifest { backlog.snapshot = nil }
             try compact(behind: manifest)
@@ -209,9 +234,16 @@ extension Consensus {
         guard let oldest = log.manifests.first, log.manifests.count > 1,
             manifest.index.rawValue > kept
         else { return }
-        let target = min(LogIndex(manifest.index.rawValue - kept), oldest.index)
+        try compact(upTo: min(LogIndex(manifest.index.rawValue - kept), oldest.index))
+    }
+
+    private mutating func compact(upTo target: LogIndex) throws(ReplicaError) {
         do { try log.compact(upTo: target) } catch { throw .log(error) }
-        compactedUpTo = target
+        compacted(upTo: target)
+    }
+
+    private mutating func compacted(upTo target: LogIndex) {
+        compactedUpTo = max(compactedUpTo, target)
         node.compacted(upTo: target)
     }
 }

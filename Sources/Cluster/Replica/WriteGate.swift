@@ -9,6 +9,8 @@ import Watches
 /// A small window lowers a flood's throughput. So the window shrinks only once another client
 /// writes during the flood, and grows again when the flood ends.
 ///
+/// While snapshots fall behind, writes also wait for the `WriteAllowance`, in the same turns.
+///
 /// A connection's writes keep their order. The connection limits how many it has in flight.
 final class WriteGate {
     private final class Backlog {
@@ -26,6 +28,7 @@ final class WriteGate {
 
     private let clock = Clock()
     private(set) var window: WriteWindow
+    var allowance = WriteAllowance()
     private let queue: FairQueue
     /// The waiting writes of each connection. A backlog is removed when it is empty.
     private var backlogs: [Origin.Connection: Backlog] = [:]
@@ -53,7 +56,7 @@ final class WriteGate {
         set { clock.milliseconds = newValue }
     }
 
-    var canRelease: Bool { !queue.isEmpty && (window.room > 0 || isStalled) }
+    var canRelease: Bool { !queue.isEmpty && !allowance.isSpent && (window.room > 0 || isStalled) }
 
     private var isStalled: Bool { now - movedAt >= ReplicaLimits.stalledWindowMilliseconds }
 
@@ -72,7 +75,7 @@ final class WriteGate {
             window.isContended = hasCompetitor(among: requests.proposals)
         }
         if backlogs.isEmpty { movedAt = now }
-        if backlogs.isEmpty, requests.weight <= window.room {
+        if backlogs.isEmpty, requests.weight <= window.room, !allowance.isLimited {
             return window.add(weight: requests.weight, at: now)
         }
         var last: Backlog?
@@ -89,6 +92,8 @@ final class WriteGate {
             if let last {
                 last.writes.append(proposal)
             } else {
+                // The server's own commands, such as a restore's, must not stop all clients.
+                if proposal.sender != nil { allowance.spend(bytes: proposal.payload.count) }
                 requests.proposals.append(proposal)
             }
         }
@@ -126,7 +131,7 @@ final class WriteGate {
     }
 
     private func passes(_ proposal: inout PendingProposal, of sender: WriteSender) -> Bool {
-        if backlogs.isEmpty, window.room > 0 {
+        if backlogs.isEmpty, window.room > 0, !allowance.isSpent {
             window.add(weight: Int(proposal.origin.weight), at: now)
             return true
         }
@@ -134,6 +139,7 @@ final class WriteGate {
         guard
             sender.position == .continuing
                 || sender.position == .alone && queue.mayOvertake(sender.share, steps: steps)
+                    && allowance.admitsOvertaking(bytes: proposal.payload.count)
         else { return false }
         queue.overtook(sender.share, steps: steps)
         // Overtaking writes weigh nothing, so that they take no room from the waiting ones.
@@ -153,6 +159,7 @@ final class WriteGate {
         {
             steps += WriteScale.steps(bytes: proposal.payload.count, weight: proposal.origin.weight)
             weight += Int(proposal.origin.weight)
+            allowance.spend(bytes: proposal.payload.count)
             released.append(proposal)
         }
         releasedSteps = steps
@@ -170,7 +177,7 @@ final class WriteGate {
     /// log stores one part while another is applied.
     func release() -> LoopRequests {
         let roomLeft = max(0, window.room - max(1, window.weightMax / ReplicaLimits.windowParts))
-        while window.room > roomLeft || isStalled, !queue.isEmpty {
+        while window.room > roomLeft || isStalled, !queue.isEmpty, !allowance.isSpent {
             queue.serveNext { _, takeTurn in
                 takeTurn()
                 return releasedSteps

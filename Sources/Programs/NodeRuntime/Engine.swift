@@ -114,6 +114,9 @@ package final class Engine: Sendable {
         )
     }
 
+    /// Why the last attempt to take a snapshot has failed; nil if it has not.
+    package var snapshotFailure: String? { store.snapshotFailure?.description }
+
     /// Blocks until the state's file is verified, so that a copy of it cannot contain unnoticed
     /// damage.
     package func verifyState() throws(SnapshotError) {

@@ -135,8 +135,13 @@ package struct EngineParts {
     }
 
     func maintenanceThread() -> MaintenanceThread {
-        MaintenanceThread(
-            snapshots: SnapshotWorker(store: store, sharedStatus: sharedStatus),
+        let volume = MountedVolume(
+            of: store,
+            logPath: storage.directory.logPath,
+            historyPath: storage.directory.historyPath
+        )
+        return MaintenanceThread(
+            snapshots: SnapshotWorker(store: store, volume: volume, sharedStatus: sharedStatus),
             dependencies: MaintenanceThread.Dependencies(
                 slots: storage.log.slots,
                 spare: storage.spare,

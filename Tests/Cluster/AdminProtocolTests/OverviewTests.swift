@@ -117,6 +117,13 @@ import Testing
         #expect(found == (short ? ["disk-short"] : []))
     }
 
+    @Test func `failing snapshots are a problem, which reaches the other members`() {
+        #expect(kinds { $0.report?.snapshotFailure = "read-only" } == ["snapshots-failing"])
+        var report = OwnReport()
+        report.snapshotFailure = "read-only"
+        #expect(OwnReport(json: report.json)?.snapshotFailure == "read-only")
+    }
+
     @Test func `without a leader it tells an election from a lost majority`() {
         var overview = cluster(seenBy: "n2", leader: "")
         overview.members[1].report?.failures = ["leader": "no leader"]

@@ -147,7 +147,8 @@ final class StoredNode {
         file = StateFileWorker(opened, store: store, performer: performer)
         state = try AppliedState(opened, file: file)
         let status = SharedStatus(ReplicaStatus(node: NodeID(1), name: "n1"))
-        snapshots = SnapshotWorker(store: store, sharedStatus: status)
+        let volume = SimulatedVolume(log: disk.log, snapshots: disk.snapshots)
+        snapshots = SnapshotWorker(store: store, volume: volume, sharedStatus: status)
         let applying = try Applier(
             machine: opened.machine,
             tables: opened.tables,

@@ -123,6 +123,7 @@ import Testing
         var health = MemberHealth()
         health[keyPath: flags[place]].toggle()
         health.run = .max - 1
+        health.pace = WritePace.allCases[place % WritePace.allCases.count]
         (health.contacts, health.grantedStops) = ([NodeID(2), NodeID(300)], [NodeID(7)])
         let frame = try Self.decode(PeerFrame.health(health).encoded())
         let read: MemberHealth? = if case .health(let read) = frame { read } else { nil }

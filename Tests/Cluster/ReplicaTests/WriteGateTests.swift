@@ -1,4 +1,5 @@
 import Fairness
+import Raft
 import Testing
 import Watches
 
@@ -45,6 +46,34 @@ import Watches
     private func complete(_ proposals: [PendingProposal]) -> [PendingProposal] {
         gate.applied(weight: proposals.reduce(0) { $0 + Int($1.origin.weight) }, hasOthers: false)
         return gate.release().proposals
+    }
+
+    @Test func `at a limited pace large writes wait for their bytes, and a quiet client does not`()
+    {
+        gate.allowance.renew(bytes: 50_000)
+        let admitted = write(10, [UInt8](repeating: 0, count: 100_000), slot: 1, of: "large")
+        #expect(admitted.count == 1 && complete(admitted).isEmpty && !gate.canRelease)
+        #expect(write(1, slot: 2, of: "quiet", .alone).count == 1)
+        let counts = (0..<4).map { _ in
+            gate.allowance.renew(bytes: 50_000)
+            return gate.release().proposals.count
+        }
+        #expect(counts == [0, 1, 0, 1])
+        gate.allowance.renew(bytes: nil)
+        #expect(gate.release().proposals.count == 7)
+    }
+
+    @Test func `the pace suits the leader and a quorum, but no minority`() {
+        func common(_ paces: WritePace?...) -> WritePace {
+            let membership = Membership(voters: [NodeID(1), NodeID(2), NodeID(3)])
+            return .common(leader: NodeID(1), membership: membership) {
+                paces[Int($0.rawValue) - 1]
+            }
+        }
+        #expect(common(.unlimited, .unlimited, .slowest) == .unlimited)
+        #expect(common(.unlimited, .reduced, .slowest) == .reduced)
+        #expect(common(.unlimited, nil, .slowest) == .slowest)
+        #expect(common(.slow, .unlimited, .unlimited) == .slow)
     }
 
     @Test func `clients share the log by cost, and each connection keeps its order`() {

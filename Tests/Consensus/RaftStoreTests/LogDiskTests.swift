@@ -31,6 +31,11 @@ private final class FaultyDisk: LogDisk {
 
     func fillHoles(first: Slot, leaving freeBytes: Int) {}
 
+    func hasHoles(in slot: Slot) -> Bool { false }
+    func canDeallocate() throws(StoreError) -> Bool { try file.canDeallocate() }
+    func deallocate(_ slot: Slot) throws(StoreError) { try file.deallocate(slot) }
+    func allocate(_ slot: Slot) throws(StoreError) { try file.allocate(slot) }
+
     func addSlot(key: UInt32, byteCount: Int) throws(StoreError) -> Slot {
         try file.addSlot(key: key, byteCount: byteCount)
     }
@@ -157,6 +162,43 @@ private final class FaultyDisk: LogDisk {
         #expect(try FileSystem.status(dataPath).allocatedBytes < whole.size / 2)
         _ = try WriteAheadLog.open(path, settings: Sample.settings)
         #expect(try FileSystem.status(dataPath).allocatedBytes >= whole.size - (64 << 10))
+    }
+
+    @Test func `returned slots stay holes across a start, and are used before the file grows`()
+        throws
+    {
+        try Sample.withNewLog(directory, settings: Self.settings) { log in
+            try log.write(write(entries(1...40, bytes: 50_000)))
+            try log.record(Sample.manifest(LogIndex(38), term: Term(1)))
+            #expect(log.slots.use.coveredBytes > 30 * log.slots.use.uncoveredBytes)
+            try log.compact(upTo: LogIndex(38))
+            try log.collectGarbage()
+            try log.slots.returnSurplus()
+            #expect(log.slots.use.coveredBytes == 0 && log.slots.use.surplusBytes == 0)
+        }
+        let size = try FileSystem.status(dataPath).size
+        do {
+            let log = try reopen()
+            #expect(try FileSystem.status(dataPath).allocatedBytes < size / 2)
+            try log.write(write(entries(41...70, bytes: 50_000)))
+        }
+        #expect(try FileSystem.status(dataPath).size == size)
+        let read = try reopen().entries(from: LogIndex(39), to: LogIndex(71), bytesMax: .max)
+        #expect(read == entries(39...70, bytes: 50_000))
+    }
+
+    @Test func `only a write that drops entries may take the room that is kept free`() throws {
+        try withFaultyLog { log, _ in
+            log.slots.keepFree(bytes: 1 << 60)
+            #expect(throws: StoreError.self) {
+                try log.write(write(entries(1...40, bytes: 50_000)))
+            }
+            #expect(log.room != .normal)
+            let next = try log.lastIndex().next.rawValue
+            log.compact(upToCheckpoint: LogIndex(next - 1))
+            try log.write(write(entries(next...next, bytes: 50_000)))
+            #expect(log.room == .normal)
+        }
     }
 
     @Test func `a log is created and removed in a directory that is not its own`() throws {

@@ -156,6 +156,9 @@ final class InvariantChecker {
 
     /// Log matching: logs that agree on an entry agree on all before it.
     func checkLogs() {
+        for host in run.hosts where host.log.lacksSnapshot && !host.log.reliesOnState {
+            fail("node \(host.id.rawValue) has dropped entries that no snapshot covers")
+        }
         let hosts = run.hosts
         for (number, left) in hosts.enumerated() {
             for right in hosts.dropFirst(number + 1) { checkMatch(left, right) }

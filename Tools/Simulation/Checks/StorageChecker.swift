@@ -2,6 +2,7 @@ import LMDB
 import NodeStore
 import Raft
 import RaftStore
+import Replica
 import StateMachine
 
 /// Judges what the storage driver's jobs leave on one process's disk. It knows nothing of the
@@ -24,6 +25,9 @@ final class StorageChecker {
     /// The last entries that a power cut leaves in the state's file, and in the history.
     private var durable: LogIndex
     private var historyFlushed: LogIndex
+    /// What was durable when the scan's present pass began, and when the last whole one did.
+    private var scanning = LogIndex.zero
+    private var scanned = LogIndex.zero
     /// The checkpoint that is not durable yet.
     private var checkpoint: Moment?
     /// What the snapshot that is under way must show; nil if the state has been replaced since.
@@ -61,6 +65,8 @@ final class StorageChecker {
             becameDurable(checkpoint)
         case .close: becameDurable(try moment(of: state.environment))
         case .scan(_, let beginsPass):
+            if beginsPass { scanning = durable }
+            if outcome == .complete { scanned = scanning }
             if beginsPass, scan == .notBegun { scan = .begun }
             if outcome == .complete, scan == .begun { scan = .complete }
         case .install(let manifest):
@@ -114,8 +120,18 @@ final class StorageChecker {
         case .room, .shrunk, .snapshotTaken, .snapshotLost, .closedWithoutCheckpoint: break
         // A full disk ends a verification.
         case .snapshotFailed(.unverified, _): break
+        case .snapshotFailed(let error, _) where host.volume.size != nil:
+            run.trace("a snapshot of node \(host.id.rawValue) fails: \(error)")
+            if case .noRoom = error { host.volume.counts.shortages += 1 }
+        case .pace(let pace):
+            run.trace("node \(host.id.rawValue) asks for the pace \(pace)")
+            if pace != .unlimited { host.volume.counts.slowdowns += 1 }
+        case .droppingLog(let index):
+            run.trace("node \(host.id.rawValue) drops its log through \(index.rawValue)")
+            host.volume.counts.rescues += 1
+            if index > scanned { fail("drops entries that no scanned checkpoint covers") }
         case .snapshotFailed, .shrinkingFailed, .scanFailed, .markingFailed, .lookingFailed,
-            .pruningFailed:
+            .pruningFailed, .keepingRoomFailed:
             fail("reports \(notice)")
         }
     }

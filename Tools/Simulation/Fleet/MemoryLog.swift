@@ -20,6 +20,7 @@ final class MemoryLog: DurableLog {
     func record(_ manifest: SnapshotManifest, keeping count: Int) { recordAlone(manifest) }
     func recordAlone(_ manifest: SnapshotManifest) { compact(upTo: manifest.index) }
     func compact(upTo index: LogIndex) { preconditionFailure("a fleet takes no snapshots") }
+    func compact(upToCheckpoint index: LogIndex) { compact(upTo: index) }
     func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) { compact(upTo: .zero) }
     func close() {}
 

@@ -8,6 +8,7 @@ final class Host {
     let id: NodeID
     let log: SimulatedLog
     let home: NodeStorage
+    let volume: SimulatedVolume
     /// The highest cluster level that the installed version can apply.
     var levelMax = ClusterLevel.newest
     var clock = NodeClock()
@@ -41,6 +42,7 @@ final class Host {
         self.id = id
         log = SimulatedLog(membership: membership, mutant: mutant)
         home = try NodeStorage(directory: "\(directory)/n\(id.rawValue)", mutant: mutant)
+        volume = SimulatedVolume(log: log, snapshots: home.snapshots)
     }
 
     var isUp: Bool { process != nil }
@@ -122,7 +124,7 @@ final class Host {
         if end == .powerCut {
             hasPower = false
             // Now and then the state is damaged as well, and rebuilt.
-            if run.dice.chance(250) { home.loseState() }
+            if run.dice.chance(250), !log.reliesOnState { home.loseState() }
             home.keepState(losesUnflushed: run.dice.chance(700))
             home.tearHistory(process.history, process.historyTurns.dice)
         } else {

@@ -39,7 +39,8 @@ final class ProcessCheckpoints: FileJobPerformer {
     /// A merge of deletes may fit into the reserve.
     private func findsNoRoom(_ job: FileJob) -> Bool {
         switch job {
-        case .advance, .install, .close: host.isStateFull
+        case .advance, .close: host.isStateFull
+        case .install: host.isStateFull || !host.volume.hasRoomForState
         case .mergeAtOnce: host.isStateFull && run.dice.chance(500)
         default: false
         }

@@ -20,6 +20,8 @@ final class ProcessStorage {
     private unowned let run: SimulationRun
     private let fileTurns = Turns()
     private let snapshotTurns = Turns()
+    /// When the last copy got its last row.
+    private var copiedAt: Int64?
 
     /// What the store's `Sendable` functions share with the process.
     private final class Outputs: Sendable {
@@ -55,7 +57,7 @@ final class ProcessStorage {
             $0.bufferUse.scaled(by: scale)
         }
         // The pages of the empty tables alone would outweigh a simulated log.
-        surroundings.stateBytes = { _ in 0 }
+        surroundings.stateBytes = { [bytes = host.volume.size?.stateBytes ?? 0] _ in bytes }
         store = RunningStore(
             opened,
             room: host.stateRoom,
@@ -67,7 +69,11 @@ final class ProcessStorage {
         checker = StorageChecker(applied: opened.applied.index, on: host, in: run)
         checkpoints = ProcessCheckpoints(checker: checker, on: host, in: run)
         file = StateFileWorker(opened, store: store, performer: checkpoints)
-        snapshotWorker = SnapshotWorker(store: store, sharedStatus: sharedStatus)
+        snapshotWorker = SnapshotWorker(
+            store: store,
+            volume: host.volume,
+            sharedStatus: sharedStatus
+        )
         snapshots = ProcessSnapshots(of: store.currentState, checker: checker, in: run)
     }
 
@@ -136,6 +142,10 @@ final class ProcessStorage {
 
     /// Jobs that leave the disk alone take no time, which keeps an idle node's events few.
     private func stepFile() -> Int64? {
+        // A late snapshot waits for its checkpoint and its scan.
+        if let copiedAt, run.now < copiedAt + host.volume.delayMicroseconds {
+            return host.clock.monotonicMilliseconds(at: run.now) + StorageLimits.checkMilliseconds
+        }
         while true {
             let end = file.step { checker.fail("fails in a checkpoint: \($0)") }
             if end != nil || checkpoints.hasUsedDisk { return end }
@@ -144,7 +154,9 @@ final class ProcessStorage {
 
     private func stepSnapshots() -> Int64? {
         snapshotWorker.step { job throws(SnapshotError) in
-            try snapshots.perform(job, by: snapshotWorker)
+            try host.volume.admit(job)
+            if job == .flushHistory { copiedAt = run.now }
+            return try snapshots.perform(job, by: snapshotWorker)
         }
     }
 }

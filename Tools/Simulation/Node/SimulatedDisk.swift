@@ -16,6 +16,10 @@ final class SimulatedDisk: LogDisk, LogReading {
         /// The frames that were written whole, oldest first.
         fileprivate var frames: [Frame] = []
         fileprivate var flip: Flip?
+        /// The slots that have given their blocks back.
+        fileprivate var holes: [Slot] = []
+
+        fileprivate var allocatedBytes: Int { holes.reduce(bytes.count) { $0 - $1.byteCount } }
     }
 
     /// The faults that are due.
@@ -26,6 +30,10 @@ final class SimulatedDisk: LogDisk, LogReading {
         var failsNextSync = false
         /// The process ends within a write, after this many complete writes.
         var writesUntilCut: Int?
+        /// The most that the file can take; nil on a large disk.
+        var roomBytes: Int?
+        /// For `RoomMutant.keepsFreeSlots`.
+        var keepsBlocks = false
     }
 
     fileprivate struct Marker {
@@ -242,14 +250,40 @@ final class SimulatedDisk: LogDisk, LogReading {
 
     // MARK: Space, records and marker
 
-    func canWrite(byteCount: Int, in slot: Slot) -> Bool { !faults.isFull }
+    func canWrite(byteCount: Int, in slot: Slot) -> Bool {
+        !faults.isFull && !hasHoles(in: slot)
+    }
 
-    func fillHoles(first: Slot, leaving freeBytes: Int) {}
+    func fillHoles(first: Slot, leaving freeBytes: Int) {
+        if hasHoles(in: first), space().freeBytes >= first.byteCount { allocate(first) }
+    }
+
+    var allocatedBytes: Int { state.withLock { $0.image.allocatedBytes } }
+
+    func hasHoles(in slot: Slot) -> Bool { state.withLock { $0.image.holes.contains(slot) } }
+
+    func canDeallocate() -> Bool { true }
+
+    func deallocate(_ slot: Slot) {
+        guard !hasHoles(in: slot), !faults.keepsBlocks else { return }
+        let start = DiskUnits.blockBoundary(from: slot.place)
+        let zeros = [UInt8](repeating: 0, count: slot.place + slot.byteCount - start)
+        state.withLock { state in
+            Self.land(Write(place: start, bytes: zeros), &state.image)
+            state.image.holes.append(slot)
+        }
+    }
+
+    func allocate(_ slot: Slot) { state.withLock { $0.image.holes.removeAll { $0 == slot } } }
 
     func space() -> LogSpace {
         state.withLock { state in
-            let free = state.faults.isFull ? 0 : 1 << 30
-            return LogSpace(fileBytes: state.image.bytes.count, freeBytes: free, hasBlocks: false)
+            let left = state.faults.roomBytes.map { max(0, $0 - state.image.allocatedBytes) }
+            return LogSpace(
+                fileBytes: state.image.bytes.count,
+                freeBytes: state.faults.isFull ? 0 : left ?? 1 << 30,
+                hasBlocks: left != nil
+            )
         }
     }
 

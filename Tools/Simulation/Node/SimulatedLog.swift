@@ -28,6 +28,9 @@ final class SimulatedLog: NodeLog {
     /// The write that failed or was cut short.
     private var underWay: LogWrite?
 
+    /// Up to here the log was told to drop entries for which the state's file stands in.
+    private var checkpointed = LogIndex.zero
+
     /// The sizes are small, so that runs begin and reuse many segments, and split writes.
     private static let settings = {
         var settings = LogSettings()
@@ -100,6 +103,25 @@ final class SimulatedLog: NodeLog {
             maintain()
         }
     }
+
+    var allocatedBytes: Int { disk.allocatedBytes }
+
+    /// Sets the room that other files leave on the disk.
+    func limit(toBytes bytes: Int) {
+        disk.faults.roomBytes = bytes
+        maintain()
+    }
+
+    var keepsBlocks: Bool {
+        get { disk.faults.keepsBlocks }
+        set { disk.faults.keepsBlocks = newValue }
+    }
+
+    /// Whether the newest snapshot does not reach the log's first entry.
+    var lacksSnapshot: Bool { contents.base > contents.manifests.last?.index ?? .zero }
+
+    /// Whether that is so because the log has made way for a snapshot.
+    var reliesOnState: Bool { lacksSnapshot && contents.base <= checkpointed }
 
     /// The disk is full, but the log has its reserve: writes succeed.
     var isLow = false
@@ -179,6 +201,11 @@ final class SimulatedLog: NodeLog {
         if mutant == .compactsTooFar { try compactAll() }
     }
 
+    func compact(upToCheckpoint index: LogIndex) {
+        checkpointed = max(checkpointed, index)
+        log.compact(upToCheckpoint: index)
+    }
+
     /// Compacts the whole log, by briefly recording a snapshot that does not exist.
     private func compactAll() throws(StoreError) {
         let recorded = log.manifests
@@ -240,6 +267,7 @@ final class SimulatedLog: NodeLog {
 
     private func compare(_ recovered: WriteAheadLog) throws {
         let found = try LogModel(recovered)
+        contents.drop(upTo: min(found.base, checkpointed))
         guard contents.allows(found, underWay: underWay) else {
             throw Mismatch(
                 description: "its log has \(found.text), not the acknowledged \(contents.text): "

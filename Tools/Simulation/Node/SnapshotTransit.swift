@@ -19,7 +19,7 @@ enum SnapshotTransit {
         run.plan(at: run.now + duration, kind: 11, on: sender) { [unowned run] in
             let isOpen =
                 targetPlace.isCurrent && !run.network.isCut(source.id, target.id)
-                && target.pausedUntil <= run.now
+                && target.pausedUntil <= run.now && target.volume.hasRoomForState
             let manifest = isOpen ? held.flatMap { Self.adopt($0, target, run) } : nil
             let end = manifest != nil ? "arrived" : isOpen ? "gone" : "cut off"
             run.trace(

@@ -50,13 +50,15 @@ package final class SimulationRun {
     ///   - isMutantIdle: sets the run up for the mutant without the bug.
     ///   - directory: where the nodes' states are stored; best in memory.
     ///   - hasAgents: the servers are those of an `AgentRun`, which runs them.
-    package init(
+    ///   - adjust: changes the settings that the seed has chosen.
+    init(
         seed: UInt64,
         nodes: Int?,
         mutant requested: Mutant?,
         isMutantIdle: Bool,
         directory: String,
-        hasAgents: Bool = false
+        hasAgents: Bool = false,
+        adjust: (inout TrialSettings) -> Void = { _ in }
     ) throws {
         self.seed = seed
         dice = Dice(seed: seed)
@@ -68,6 +70,7 @@ package final class SimulationRun {
         if requested == nil, !hasAgents, seed % 4 == 1 {
             settings.addPipelines(keepsFullDisks: seed % 16 == 13)
         }
+        adjust(&settings)
         requested?.adjust(&settings)
         let mutant = isMutantIdle ? nil : requested
         mutant?.spoil(&settings)

@@ -149,7 +149,7 @@ struct Diagnosis {
         guard member.isReachable else { return [absence(of: member)] }
         let found = [
             state(of: member), access(of: member), authentication(of: member), disk(of: member),
-            lag(of: member), contacts(of: member), version(of: member),
+            snapshots(of: member), lag(of: member), contacts(of: member), version(of: member),
         ]
         return found.compactMap { $0 } + readiness(of: member)
     }
@@ -249,6 +249,18 @@ struct Diagnosis {
         else { return nil }
         let text = "The disk of \(name) has \(free >> 20) MiB free of \(report.diskBytes >> 20)."
         return Finding("disk-short", .warning, member: name, text: text, advice: advice)
+    }
+
+    private func snapshots(of member: MemberReading) -> Finding? {
+        guard let reason = member.report?.snapshotFailure, !reason.isEmpty else { return nil }
+        return Finding(
+            "snapshots-failing",
+            .warning,
+            member: member.name,
+            text: "\(member.name) cannot take snapshots: \(reason).",
+            advice: "Its log grows until one succeeds. See \"Snapshots fail\" in "
+                + "Troubleshooting.md."
+        )
     }
 
     private func lag(of member: MemberReading) -> Finding? {

@@ -118,6 +118,8 @@ package struct OwnReport: Equatable, Sendable {
     package var backups: BackupReach?
     /// The reason for each failed check of /readyz, by the check's name.
     package var failures: [String: String] = [:]
+    /// Why the member's last attempt to take a snapshot has failed; empty if it has not.
+    package var snapshotFailure = ""
     /// The member's wall clock; nil for versions before 0.18.0.
     package var wallMilliseconds: UInt64?
     /// The ACL mode in the member's own settings.
@@ -157,6 +159,7 @@ package struct OwnReport: Equatable, Sendable {
         errors = figures.number("Errors") ?? 0
         history = HistoryReach(figures.value(of: "History"))
         backups = BackupReach(figures.value(of: "Backups"))
+        snapshotFailure = whole.text("SnapshotFailure")
         wallMilliseconds = whole.number("Clock")
         aclMode = ACLMode(rawValue: whole.text("ACLs"))
         enforced =
@@ -185,6 +188,7 @@ package struct OwnReport: Equatable, Sendable {
         json.name("Figures")
         writeFigures(to: &json)
         if let wallMilliseconds { json.member("Clock", wallMilliseconds) }
+        if !snapshotFailure.isEmpty { json.member("SnapshotFailure", ByteString(snapshotFailure)) }
         if let aclMode { json.member("ACLs", ByteString(aclMode.rawValue)) }
         if let enforced { json.member("Enforced", UInt64(enforced.byte)) }
         if let ownSchemes { json.member("OwnSchemes", UInt64(ownSchemes.rawValue)) }

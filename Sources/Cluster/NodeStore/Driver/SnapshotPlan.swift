@@ -1,3 +1,4 @@
+import Platform
 import Raft
 import RaftStore
 
@@ -23,7 +24,11 @@ struct SnapshotPlan {
     private var scheduler: SnapshotScheduler
     /// A request during a copy is for the next snapshot, so the scheduler gets it only afterwards.
     private var isRequested = false
-    private var isFailing = false
+    /// Why the last attempt has failed; nil after a success.
+    private(set) var failure: SnapshotError?
+    var room = RoomDecision()
+    /// The last snapshot of which the replica was told.
+    private var announced = LogIndex.zero
     private var hasLookedForNewest = false
     /// The index of the newest recorded snapshot, while its file is lost and no other is requested.
     private var lostIndex: LogIndex?
@@ -31,6 +36,7 @@ struct SnapshotPlan {
     private var pruned: [SnapshotManifest] = []
     /// When the copy began, and how much of the log was applied then.
     private var began: (time: Int64, logBytes: Int) = (0, 0)
+    private var newestAtBeginning = LogIndex.zero
     private var nextStep = Int64.min
 
     init(logBytesMin: Int, now: Int64) {
@@ -40,6 +46,32 @@ struct SnapshotPlan {
     mutating func request() { isRequested = true }
 
     mutating func cancel() { isCancelled = true }
+
+    /// - Returns: nil while files are about to be deleted, whose room no measurement shows.
+    func progress(recorded: [SnapshotManifest]) -> SnapshotProgress? {
+        guard stage != .discarding, !(mayPrune && recorded != pruned) else { return nil }
+        var progress = SnapshotProgress()
+        if stage != .idle || !isCancelled && announced > recorded.last?.index ?? .zero {
+            progress.copy = SnapshotProgress.Copy(began: began.time, logBytes: began.logBytes)
+            progress.copy?.hasAllRows = stage != .copying
+        }
+        progress.isFailing = failure != nil && stage == .idle
+        switch failure {
+        case .noRoom: progress.lacksRoom = progress.isFailing
+        case .disk(let error): progress.lacksRoom = progress.isFailing && error.isDiskFull
+        default: break
+        }
+        return progress
+    }
+
+    /// Files are deleted during the long stages too, since the copy may need their room.
+    private var mayPrune: Bool {
+        switch stage {
+        case .idle: true
+        case .copying, .awaitingVerification: !isCancelled
+        default: false
+        }
+    }
 
     var needsVerification: Bool { stage == .askingForVerification }
 
@@ -58,10 +90,11 @@ struct SnapshotPlan {
         -> Next<SnapshotJob>
     {
         let pause = Next<SnapshotJob>.wait(until: now + StorageLimits.checkMilliseconds)
+        if mayPrune, let job = upkeep(facts) { return .perform(job) }
         switch stage {
         case .idle:
-            let mayBegin = mayCopy && now >= nextStep
-            let job = upkeep(facts) ?? (mayBegin ? begin(facts, applied: applied, now: now) : nil)
+            let mayBegin = mayCopy && now >= nextStep && !room.delaysCopy
+            let job = mayBegin ? begin(facts, applied: applied, now: now) : nil
             return job.map(Next.perform) ?? pause
         case .announcing(let manifest):
             // A copy can equal the snapshot on record, and then shares that snapshot's files.
@@ -102,6 +135,8 @@ struct SnapshotPlan {
         if let lost = lostIndex, applied > lost { (lostIndex, isRequested) = (nil, true) }
         if exchange(&isRequested, with: false) { scheduler.request() }
         let newest = facts.recorded.last?.index ?? .zero
+        // A leader's snapshot has made the failed one unnecessary.
+        if newest > newestAtBeginning { failure = nil }
         let inputs = SnapshotScheduler.Inputs(
             logBytes: SnapshotScheduler.appliedBytes(
                 of: facts.logBytes,
@@ -111,10 +146,13 @@ struct SnapshotPlan {
             ),
             stateBytes: facts.stateBytes,
             // The log may no longer cover a state that is behind the newest snapshot.
-            isStateValid: newest <= applied && facts.knowsMembers
+            isStateValid: newest <= applied && facts.knowsMembers,
+            isUrgent: (room.wantsSnapshot || failure != nil) && applied > newest
         )
+        if case .noRoom = failure, room.hasRoomForCopy { scheduler.retry() }
         guard scheduler.isDue(inputs, at: now), !yieldsToRestore(facts) else { return nil }
         (stage, isCancelled, began) = (.copying, false, (now, inputs.logBytes))
+        (room, newestAtBeginning) = (RoomDecision(), newest)
         return .beginCopy(stateBytes: facts.stateBytes)
     }
 
@@ -136,7 +174,7 @@ struct SnapshotPlan {
         case (.seal, .sealed(let manifest)): stage = .publishing(manifest)
         case (.publish(let manifest), _): stage = .announcing(manifest)
         case (.announce(let manifest, _), _):
-            (stage, isFailing) = (.idle, false)
+            (stage, failure, announced) = (.idle, nil, manifest.index)
             // The pause lets the log record this snapshot, so that an old one frees its room.
             nextStep = now + StorageLimits.checkMilliseconds
             scheduler.complete(at: now)
@@ -159,6 +197,6 @@ struct SnapshotPlan {
 
     private mutating func fail(_ error: SnapshotError, now: Int64) -> StorageNotice {
         scheduler.fail(at: now)
-        return .snapshotFailed(error, isRepeated: exchange(&isFailing, with: true))
+        return .snapshotFailed(error, isRepeated: exchange(&failure, with: error) != nil)
     }
 }

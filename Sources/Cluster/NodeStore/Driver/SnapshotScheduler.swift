@@ -10,6 +10,8 @@ struct SnapshotScheduler {
         var stateBytes: Int
         /// Whether a snapshot of the state could be used, given the log and the known members.
         var isStateValid: Bool
+        /// Whether the log is running out of room.
+        var isUrgent = false
     }
 
     /// Minimum log growth before a new snapshot.
@@ -44,10 +46,13 @@ struct SnapshotScheduler {
         guard now >= retryAt, inputs.isStateValid else { return false }
         let isOld = now - takenAt >= StorageLimits.oldSnapshotMilliseconds
         let enough = inputs.stateBytes / (isOld ? StorageLimits.oldSnapshotLogDivisor : 1)
-        return isRequested || inputs.logBytes >= max(logBytesMin, enough)
+        return isRequested || inputs.isUrgent || inputs.logBytes >= max(logBytesMin, enough)
     }
 
     mutating func complete(at now: Int64) { (isRequested, takenAt) = (false, now) }
+
+    /// Ends the pause after a failure, whose cause is gone.
+    mutating func retry() { retryAt = 0 }
 
     /// Postpones the next attempt, and keeps any request. An immediate retry on a full disk would
     /// take the log's space again and again.

@@ -1,6 +1,7 @@
 import LMDB
 import Raft
 import RaftStore
+import Replica
 
 /// Decides all work on a node's state and snapshots, and its order. It has no thread, clock or
 /// file: workers ask it for their next job, perform the job, and report the result. A crash may
@@ -19,6 +20,9 @@ struct StorageDriver {
     private var shrinking = ShrinkPlan()
     private var snapshots: SnapshotPlan
     private var verifications = Verifications()
+    private var room = RoomPlan()
+    private var rescue: LogRescue
+    private var pace = WritePace.unlimited
     private var part = Part.requests
     private var signals: [StorageSignal] = []
     private var counted = CheckpointFigures()
@@ -33,7 +37,7 @@ struct StorageDriver {
     /// Whether the applier waits for the file, or is replacing it.
     private var isFileClaimed = false
     /// Whether the replica has been told to refuse writes.
-    private var isReportedFull = false
+    private(set) var isReportedFull = false
     /// Since when the applier waits for room in the buffer.
     private var heldBackSince: Int64?
 
@@ -47,6 +51,8 @@ struct StorageDriver {
         var snapshotLogBytesMin: Int
         var isVerified: Bool
         var isCorrupt: Bool
+        /// Whether the log has dropped entries that no snapshot covers.
+        var owesSnapshot = false
     }
 
     init(_ start: Start, now: Int64) {
@@ -58,6 +64,8 @@ struct StorageDriver {
         )
         scan = ScanPlan(isVerified: start.isVerified, now: now)
         snapshots = SnapshotPlan(logBytesMin: start.snapshotLogBytesMin, now: now)
+        rescue = LogRescue(durable: start.applied)
+        if start.owesSnapshot { snapshots.request() }
     }
 
     /// The owner takes the signals after each call that changes the driver.
@@ -101,6 +109,7 @@ struct StorageDriver {
 
     private mutating func cancelSnapshot() {
         snapshots.cancel()
+        rescue.isWanted = false
         signals.append(.wake(.snapshotWorker))
     }
 
@@ -195,6 +204,7 @@ struct StorageDriver {
             case .scan: (job, part) = (scan.nextJob(now: now), .verdicts)
             case .verdicts:
                 giveVerdicts(file, now: now)
+                continueRescue(file, now: now)
                 part = .requests
                 let end = min(checkpoints.nextRound(file), scan.nextStep, shrinking.nextStep)
                 return .wait(until: max(now, end))
@@ -223,6 +233,17 @@ struct StorageDriver {
         answerVerifications(through: verifications.takeAll(), succeeded: false, now: now)
     }
 
+    private mutating func continueRescue(_ file: FileFacts, now: Int64) {
+        switch rescue.next(file, applied: applied, isBlocked: checkpoints.isBlocked, now: now) {
+        case .checkpoint: checkpoints.request(through: file.use.id)
+        case .scan: scan.hurry(bytesPerSecond: StorageLimits.snapshotScanBytesPerSecond, now: now)
+        case .dropLog(let index):
+            tell(.droppingLog(through: index))
+            requestSnapshot()
+        case nil: break
+        }
+    }
+
     private mutating func answerVerifications(through number: Int?, succeeded: Bool, now: Int64) {
         guard let number else { return }
         tell(snapshots.verified(through: number, succeeded: succeeded, now: now))
@@ -242,6 +263,7 @@ struct StorageDriver {
         case (.scan, .complete):
             scan.completePass(now: now)
             verifications.passEnded()
+            rescue.passEnded()
         case (.continueShrinking, _):
             shrinking.stepped(isComplete: outcome == .complete, now: now)
             if shrinking.isReady { signals.append(.wake(.applier)) }
@@ -253,6 +275,7 @@ struct StorageDriver {
             pendingInstallCount = max(0, pendingInstallCount - 1)
             (applied, isInstallBlocked, part) = (manifest.index, false, .requests)
             checkpoints.restart(applied: applied)
+            rescue = LogRescue(durable: applied)
             scanNewFile(isVerified: isVerified, now: now)
         default: break
         }
@@ -294,6 +317,7 @@ struct StorageDriver {
     private mutating func scanNewFile(isVerified: Bool, now: Int64) {
         scan = ScanPlan(isVerified: isVerified, now: now)
         verifications.restart()
+        rescue.restart()
     }
 
     // MARK: The snapshots' worker
@@ -301,11 +325,26 @@ struct StorageDriver {
     /// Whether the snapshot has been given up. A long job polls this to end early.
     var isSnapshotCancelled: Bool { snapshots.isCancelled }
 
+    var snapshotFailure: SnapshotError? { snapshots.failure }
+
+    private var mayCopy: Bool { !isCorrupt && pendingInstallCount == 0 && !isStopping }
+
+    /// - Returns: nil if the last decision stands until the next job is done.
+    mutating func decideRoom(_ facts: RoomFacts, recorded: [SnapshotManifest], now: Int64)
+        -> RoomDecision?
+    {
+        guard let progress = snapshots.progress(recorded: recorded) else { return nil }
+        let decision = room.decide(facts, progress, now: now)
+        snapshots.room = decision
+        rescue.isWanted = decision.dropsCheckpointedLog && mayCopy
+        if exchange(&pace, with: decision.pace) != decision.pace { tell(.pace(decision.pace)) }
+        return decision
+    }
+
     mutating func nextSnapshotJob(_ facts: SnapshotFacts, now: Int64) -> Next<SnapshotJob> {
         if snapshots.needsVerification {
             snapshots.awaitVerification(number: requestVerification())
         }
-        let mayCopy = !isCorrupt && pendingInstallCount == 0 && !isStopping
         return snapshots.next(facts, applied: applied, mayCopy: mayCopy, now: now)
     }
 

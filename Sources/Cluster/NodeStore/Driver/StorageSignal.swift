@@ -1,4 +1,6 @@
+package import Raft
 package import RaftStore
+package import Replica
 
 /// What the driver asks of its owner, beside the jobs.
 enum StorageSignal: Equatable, Sendable {
@@ -30,6 +32,12 @@ package enum StorageNotice: Equatable, Sendable {
     case snapshotLost(SnapshotManifest)
     case lookingFailed(SnapshotError)
     case pruningFailed(SnapshotError)
+    /// The disk's room could not be measured, or the log's free space could not be returned.
+    case keepingRoomFailed(StoreError)
+    /// This node asks for another pace of writes.
+    case pace(WritePace)
+    /// The log makes way for a snapshot; see `LogRescue`.
+    case droppingLog(through: LogIndex)
 
     /// Why writes are refused after `room(isFull: true)`.
     package static let fullText = "no disk space for the state"

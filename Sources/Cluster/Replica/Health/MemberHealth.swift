@@ -14,6 +14,7 @@ package struct MemberHealth: Hashable, Sendable {
     package var isStopping = false
     /// Whether the member sees no quorum with disk space. Followers use their leader's value.
     package var isClusterOutOfSpace = false
+    package var pace = WritePace.unlimited
     /// A random number that identifies the member's process.
     package var run: UInt64 = 0
     /// The members that this member is connected to and hears from. It is nil for a version that

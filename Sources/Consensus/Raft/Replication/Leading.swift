@@ -89,9 +89,8 @@ extension RaftNode {
     /// Requests a snapshot transfer to the follower.
     private mutating func sendSnapshot(at position: Int) throws(LogStorageError) {
         let peer = tracker[position]
-        guard let snapshot = try log.storage.snapshot() else {
-            let first = try log.storage.firstIndex()
-            guard try log.storage.term(at: first.previous) == .zero else { throw .snapshotMissing }
+        let first = try log.storage.firstIndex()
+        guard let snapshot = try log.storage.snapshot(), snapshot.index.next >= first else {
             needsSnapshot = true
             tracker[position].awaitSnapshot()
             return

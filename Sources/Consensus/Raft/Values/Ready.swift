@@ -12,7 +12,7 @@ package struct Ready: Sendable {
     /// The followers that need a snapshot. Call `snapshotSent(to:succeeded:)` after each transfer.
     package var snapshotTransfers: [SnapshotTransfer] = []
     /// Whether a follower needs a snapshot, and there is none: a cluster that began at a higher
-    /// index has no entry 1 for a new member.
+    /// index has no entry 1 for a new member, and a full log may make way for its snapshot.
     package var needsSnapshot = false
     /// The new role, term and leader, if any of them has changed since the last `Ready`.
     package var leadership: Leadership?

@@ -32,6 +32,8 @@ package protocol DurableLog: LogStorage {
     func recordAlone(_ manifest: SnapshotManifest) throws(StoreError)
     /// Drops the entries up to `index` with the next write; a recorded snapshot must cover them.
     func compact(upTo index: LogIndex) throws(StoreError)
+    /// The same for entries that only the state's file covers, durably and without damage.
+    func compact(upToCheckpoint index: LogIndex)
     /// - Parameter wait: is told whenever this waits for the disk.
     func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) throws(StoreError)
     /// Marks the log as closed cleanly. It must not be used afterwards.

@@ -10,7 +10,8 @@ package protocol LogReading: AnyObject, Sendable {
 
 /// The disk operations of a `WriteAheadLog`. Implemented by `LogFile` and by the simulator.
 ///
-/// `space` and `addSlot` may be called on any thread, the others on the log's.
+/// `space` and the methods for slots without a segment may be called on any thread, the others on
+/// the log's.
 package protocol LogDisk: AnyObject, Sendable {
     /// Writes into a slot, with zeros up to the end of the last block. Durable when it returns.
     /// After an error, whichever it is, any of the sectors may be written.
@@ -23,6 +24,14 @@ package protocol LogDisk: AnyObject, Sendable {
     func space() throws(StoreError) -> LogSpace
     /// Adds a slot of zeros that takes `byteCount` bytes of the file. Durable when it returns.
     func addSlot(key: UInt32, byteCount: Int) throws(StoreError) -> Slot
+    /// Whether the slot lacked blocks when the file was opened, and has not got them since.
+    func hasHoles(in slot: Slot) -> Bool
+    /// Whether the file system takes blocks back from the middle of a file.
+    func canDeallocate() throws(StoreError) -> Bool
+    /// Gives the blocks of a free slot to the file system, except the first with LMDB's header.
+    func deallocate(_ slot: Slot) throws(StoreError)
+    /// Gives such a slot its blocks again.
+    func allocate(_ slot: Slot) throws(StoreError)
     /// Replaces the records atomically. Durable when it returns.
     func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError)
     /// Writes the integrity marker.

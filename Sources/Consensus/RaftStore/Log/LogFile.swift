@@ -199,6 +199,35 @@ final class LogFile: LogDisk {
         }
     }
 
+    func hasHoles(in slot: Slot) -> Bool { sparse.withLock { $0.contains(slot) } }
+
+    /// Tries it far beyond the file's end, where it changes nothing.
+    func canDeallocate() throws(StoreError) -> Bool {
+        do throws(DiskError) {
+            try file.deallocate(at: file.size() + 1 << 30, count: DiskUnits.blockBytes)
+        } catch {
+            guard error.isUnsupported || error.isDiskFull else { throw StoreError(error) }
+            return !error.isUnsupported
+        }
+        return true
+    }
+
+    func deallocate(_ slot: Slot) throws(StoreError) {
+        sparse.withLock { slots in slots.removeAll { $0 == slot } }
+        let start = DiskUnits.blockBoundary(from: slot.place)
+        guard start < slot.end else { return }
+        do { try file.deallocate(at: start, count: slot.end - start) } catch {
+            throw StoreError(error)
+        }
+    }
+
+    func allocate(_ slot: Slot) throws(StoreError) {
+        guard keepsBlocks else { return }
+        do { try file.allocate(at: slot.place, count: slot.byteCount) } catch {
+            throw StoreError(error)
+        }
+    }
+
     func space() throws(StoreError) -> LogSpace {
         do throws(DiskError) {
             let status = try file.status()

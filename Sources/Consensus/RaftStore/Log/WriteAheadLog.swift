@@ -67,14 +67,18 @@ package final class WriteAheadLog {
         bootstrapRecord = known.bootstrapRecord ?? BootstrapRecord(singleNode: identity)
         manifests = known.manifests
         segments = loaded.segments
+        let sparse = loaded.free.filter(disk.hasHoles)
         slots = try SlotPool(
             disk,
-            free: loaded.free,
+            free: loaded.free.filter { !disk.hasHoles(in: $0) } + sparse,
             used: loaded.segments.all.map(\.slot),
             path: file.path,
             settings: settings
         )
         updateSizes()
+        updateCoverage()
+        // The last process may have returned these slots, to make room for a snapshot.
+        if !sparse.isEmpty { try slots.returnSurplus() }
         try disk.fillHoles(first: segments.newest.slot, leaving: settings.leftFreeBytes)
         let zeros = [UInt8](repeating: 0, count: 8)
         for place in loaded.remnants { try writeDurably(zeros.rawSpan, at: place) }
@@ -205,7 +209,8 @@ package final class WriteAheadLog {
         var frame = encode(next, entries, memberships)
         if frame.offset + frame.byteCount > segments.newest.slot.byteCount {
             // The extra bytes allow for the write's number, a varint, growing by a byte.
-            try beginSegment(for: frame.byteCount + 8)
+            let dropsEntries = next.firstIndex > segments.commit.firstIndex
+            try beginSegment(for: frame.byteCount + 8, freesSlots: dropsEntries)
             frame = encode(next, entries, memberships)
         }
         try requireBlocks(byteCount: frame.byteCount, in: segments.newest.slot)
@@ -213,7 +218,9 @@ package final class WriteAheadLog {
         precondition(slots.isUsed(key: segments.newest.slot.key), "no frame goes to a free slot")
         precondition(writer.bytes.count == frame.byteCount, "the checked frame is the one written")
         try writeFrame(at: segments.newest.slot.place + frame.offset)
-        slots.release(segments.append(frame))
+        let unused = segments.append(frame)
+        slots.release(unused)
+        if !unused.isEmpty { updateCoverage() }
         updateSizes()
     }
 
@@ -281,7 +288,7 @@ package final class WriteAheadLog {
 
     /// Begins the next segment with a durable frame that repeats the log's metadata.
     /// - Parameter byteCount: the room that the segment needs in addition to that frame.
-    private func beginSegment(for byteCount: Int) throws(StoreError) {
+    private func beginSegment(for byteCount: Int, freesSlots: Bool) throws(StoreError) {
         var next = segments
         let before = segments.newest
         var commit = segments.commit
@@ -298,7 +305,7 @@ package final class WriteAheadLog {
             previous: before.chain
         )
         let slot = try waitingForDisk { () throws(StoreError) in
-            try slots.take(frame.byteCount + byteCount)
+            try slots.take(frame.byteCount + byteCount, freesSlots: freesSlots)
         }
         precondition(slot.byteCount >= frame.byteCount + byteCount, "the slot holds both frames")
         invariant(
@@ -315,6 +322,7 @@ package final class WriteAheadLog {
         try writeFrame(at: slot.place)
         segments = next
         slots.release(unused)
+        updateCoverage()
     }
 
     // MARK: Records
@@ -376,6 +384,7 @@ package final class WriteAheadLog {
         }
         records = changed
         manifests = try LogContents(segments.commit, changed, path: directory).manifests
+        updateCoverage()
     }
 
     // MARK: Compaction
@@ -384,6 +393,10 @@ package final class WriteAheadLog {
     package func compact(upTo index: LogIndex) throws(StoreError) {
         let covered = newestManifest?.index ?? .zero
         guard index <= covered else { throw .notCovered(index: index, snapshot: covered) }
+        compactionTarget = max(compactionTarget, index)
+    }
+
+    package func compact(upToCheckpoint index: LogIndex) {
         compactionTarget = max(compactionTarget, index)
     }
 
@@ -430,6 +443,19 @@ package final class WriteAheadLog {
             usedBytes: segments.byteCount,
             restBytes: newest.slot.byteCount - newest.end
         )
+    }
+
+    private func updateCoverage() {
+        let snapshot = newestManifest?.index ?? .zero
+        var (covered, uncovered) = (0, 0)
+        for segment in segments.all.dropLast() {
+            if let entries = segment.entries, entries.upperBound <= snapshot {
+                covered += segment.slot.byteCount
+            } else {
+                uncovered += segment.slot.byteCount
+            }
+        }
+        slots.update(coveredBytes: covered, uncoveredBytes: uncovered)
     }
 
     // MARK: Reading

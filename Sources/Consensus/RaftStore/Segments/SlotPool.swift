@@ -3,9 +3,10 @@ internal import Synchronization
 /// The slots that no segment uses. They are written with zeros before their use, so that appending
 /// to the log changes no file system metadata and cannot fail for lack of space.
 ///
-/// Invariant: each slot is either free or used, and is released only by whoever took it.
+/// Invariant: each slot is free, used or returned, and is released only by whoever took it. A
+/// returned slot has given its blocks to the file system, and gets them again before its next use.
 ///
-/// `growAhead` may run on another thread than the log's.
+/// `growAhead` and `returnSurplus` may run on another thread than the log's.
 package final class SlotPool: Sendable {
     /// The file's size and use after the last write.
     package struct Sizes: Hashable, Sendable {
@@ -18,8 +19,27 @@ package final class SlotPool: Sendable {
         package var isDiskFull = false
     }
 
+    /// What the log could give up of its disk space.
+    package struct Use: Hashable, Sendable {
+        /// The slots whose entries the newest snapshot covers, and the other full ones.
+        package var coveredBytes = 0
+        package var uncoveredBytes = 0
+        /// The free slots beyond `aheadBytesMin`; negative if there are fewer.
+        package var surplusBytes = 0
+
+        package init() {}
+    }
+
     private struct Content {
         var free: [Slot]
+        var returned: [Slot] = []
+        /// The slots that lack some blocks, because the disk was too full even to take them back.
+        var halfReturned: [Slot] = []
+        /// `LogDisk.canDeallocate`, once it is known.
+        var canReturn: Bool?
+        /// What the log leaves free for a snapshot, beyond `leftFreeBytes`.
+        var withheldBytes = 0
+        var use = Use()
         var used: Set<UInt32>
         var nextKey: UInt32
         /// The bytes reserved for the entries that were accepted since the last write.
@@ -70,15 +90,37 @@ package final class SlotPool: Sendable {
         }
     }
 
+    package var use: Use {
+        content.withLock { content in
+            var use = content.use
+            let surplus = surplus(of: content.free) + content.halfReturned
+            use.surplusBytes = surplus.reduce(min(0, content.freeBytes - settings.aheadBytesMin)) {
+                $0 + $1.byteCount
+            }
+            return use
+        }
+    }
+
     /// Whether a segment is in the slot.
     package func isUsed(key: UInt32) -> Bool { content.withLock { $0.used.contains(key) } }
 
     // MARK: Room
 
+    /// Makes the disk count as full for the log once only this much is free.
+    package func keepFree(bytes: Int) {
+        content.withLock { $0.withheldBytes = max(0, bytes - settings.leftFreeBytes) }
+    }
+
+    /// The number of bytes by which the file may grow.
+    private func growthBytesMax() throws(StoreError) -> Int {
+        try disk.space().freeBytes - settings.leftFreeBytes - content.withLock { $0.withheldBytes }
+    }
+
     package var room: Room {
         let sizes = sizes
         guard sizes.isDiskFull, sizes.reusableBytes < settings.lowBytes else { return .normal }
-        let reason = "\(path): \(sizes.reusableBytes >> 10) KiB left, disk full"
+        var reason = "\(path): \(sizes.reusableBytes >> 10) KiB left, disk full"
+        if content.withLock({ $0.withheldBytes > 0 }) { reason += " until a snapshot is taken" }
         return sizes.reusableBytes < settings.noneBytes ? .none(reason) : .low(reason)
     }
 
@@ -116,18 +158,13 @@ package final class SlotPool: Sendable {
     /// See `DurableLog.entryBytesMax`. An entry that is longer than a slot needs the file to grow,
     /// so this mirrors the check in `reserve`.
     func entryBytesMax() throws(StoreError) -> Int {
-        let spare = try disk.space().freeBytes - settings.leftFreeBytes - settings.segmentBytes
+        let spare = try growthBytesMax() - settings.segmentBytes
         return max(slotEntryBytesMax, spare / 2 - Self.entryOverheadBytes)
     }
 
     /// Whether the file may grow. True if the free space is unknown: the write reports the error.
     private func canGrow(by bytes: Int) -> Bool {
-        do throws(StoreError) { return try keepsReserve(after: bytes) } catch { return true }
-    }
-
-    /// Whether enough space stays free for the state, snapshots and markers.
-    private func keepsReserve(after bytes: Int) throws(StoreError) -> Bool {
-        try disk.space().freeBytes - bytes >= settings.leftFreeBytes
+        do throws(StoreError) { return try bytes <= growthBytesMax() } catch { return true }
     }
 
     // MARK: Slots
@@ -153,14 +190,17 @@ package final class SlotPool: Sendable {
                 return
             }
             // The spare file counts as room for deletes, since it is removed when space runs out.
-            $0.spaceBytes = hasSpare ? max(free, settings.noneBytes) : min(free, settings.noneBytes)
+            let usable = max(free - $0.withheldBytes, settings.noneBytes)
+            $0.spaceBytes = hasSpare ? usable : min(free, settings.noneBytes)
             $0.sizes.isDiskFull = $0.spaceBytes < settings.leftFreeBytes
         }
     }
 
     /// Takes a slot for a new segment, the smallest that holds `byteCount` bytes.
+    /// - Parameter freesSlots: whether the slot is for a write that drops entries. Such a write may
+    ///   use all free space, since nothing else can end a shortage.
     /// - Throws: `diskFull`.
-    func take(_ byteCount: Int) throws(StoreError) -> Slot {
+    func take(_ byteCount: Int, freesSlots: Bool) throws(StoreError) -> Slot {
         let found = content.withLock { content -> Slot? in
             let fitting = content.free.indices.filter { content.free[$0].byteCount >= byteCount }
             let smallest = fitting.min { content.free[$0].byteCount < content.free[$1].byteCount }
@@ -171,6 +211,9 @@ package final class SlotPool: Sendable {
         let rounded = (byteCount + PageBytes.headerBytes + 65_535) & ~65_535
         let fitsSlot = byteCount + PageBytes.headerBytes <= settings.segmentBytes
         if let new = try grow(fitsSlot ? settings.segmentBytes : rounded) { return new }
+        if freesSlots, fitsSlot, let new = try grow(settings.segmentBytes, usesReserve: true) {
+            return new
+        }
         throw .diskFull(path: path, reason: "\(path): no space for a segment of the log")
     }
 
@@ -199,6 +242,12 @@ package final class SlotPool: Sendable {
         }
     }
 
+    func update(coveredBytes: Int, uncoveredBytes: Int) {
+        content.withLock {
+            ($0.use.coveredBytes, $0.use.uncoveredBytes) = (coveredBytes, uncoveredBytes)
+        }
+    }
+
     /// The bytes that `reserve` has set aside for entries that are not stored yet.
     var promisedBytes: Int { content.withLock { $0.promisedBytes } }
 
@@ -206,15 +255,12 @@ package final class SlotPool: Sendable {
     func fulfil(promisedBytes: Int) { content.withLock { $0.promisedBytes -= promisedBytes } }
 
     /// - Returns: a new slot, which counts as used; nil if the disk is full.
-    private func grow(_ byteCount: Int) throws(StoreError) -> Slot? {
+    private func grow(_ byteCount: Int, usesReserve: Bool = false) throws(StoreError) -> Slot? {
         var slot: Slot?
-        if try keepsReserve(after: byteCount) {
-            let key = content.withLock { content in
-                defer { content.nextKey += 1 }
-                return content.nextKey
-            }
+        let bytesMax = try usesReserve ? disk.space().freeBytes : growthBytesMax()
+        if byteCount <= bytesMax {
             do throws(StoreError) {
-                slot = use(try disk.addSlot(key: key, byteCount: byteCount))
+                slot = use(try obtain(byteCount...bytesMax))
             } catch {
                 guard case .diskFull = error else { throw error }
             }
@@ -225,6 +271,62 @@ package final class SlotPool: Sendable {
             content.sizes.fileBytes = fileBytes
         }
         return slot
+    }
+
+    /// Allocates a returned slot of such a size, or else adds one to the file.
+    private func obtain(_ sizes: ClosedRange<Int>) throws(StoreError) -> Slot {
+        let (found, key) = content.withLock { content in
+            let place = content.returned.firstIndex {
+                sizes.contains($0.byteCount + PageBytes.headerBytes)
+            }
+            defer { if place == nil { content.nextKey += 1 } }
+            return (place.map { content.returned.remove(at: $0) }, content.nextKey)
+        }
+        guard let found else { return try disk.addSlot(key: key, byteCount: sizes.lowerBound) }
+        do { try disk.allocate(found) } catch {
+            content.withLock { $0.returned.append(found) }
+            throw error
+        }
+        return found
+    }
+
+    // MARK: Returning space
+
+    /// Whether `returnSurplus` has any effect on this file system.
+    package func canReturn() throws(StoreError) -> Bool {
+        if let known = content.withLock({ $0.canReturn }) { return known }
+        let found = try disk.canDeallocate()
+        content.withLock { $0.canReturn = found }
+        return found
+    }
+
+    /// Gives the blocks of the free slots beyond `aheadBytesMin` to the file system. The file keeps
+    /// its length and its slots, like a sparse copy, so a crash at any point is harmless.
+    package func returnSurplus() throws(StoreError) {
+        guard try canReturn() else { return }
+        while let slot = content.withLock({ takeSurplus(from: &$0) }) {
+            do throws(StoreError) { try disk.deallocate(slot) } catch {
+                content.withLock { $0.halfReturned.append(slot) }
+                guard case .diskFull = error else { throw error }
+                return
+            }
+            content.withLock { $0.returned.append(slot) }
+        }
+    }
+
+    private func takeSurplus(from content: inout Content) -> Slot? {
+        if let slot = content.halfReturned.popLast() { return slot }
+        let surplus = surplus(of: content.free, promisedBytes: content.promisedBytes)
+        return surplus.isEmpty ? nil : content.free.removeLast()
+    }
+
+    /// The last of the free slots, as far as the others suffice for the next writes.
+    private func surplus(of free: [Slot], promisedBytes: Int = 0) -> ArraySlice<Slot> {
+        var missing = settings.aheadBytesMin + promisedBytes
+        return free.drop { slot in
+            defer { missing -= slot.byteCount }
+            return missing > 0
+        }
     }
 }
 

@@ -1,7 +1,9 @@
 import Daemon
 import Logging
 import NodeStore
+import Raft
 import RaftStore
+import Replica
 import ReplicaMetrics
 import Synchronization
 
@@ -10,6 +12,8 @@ struct StorageReports: Sendable {
     let counters: NodeCounters
     let logger: Logger
     private let scanFailures = LogRateLimiter()
+    private let roomFailures = LogRateLimiter()
+    private let slowdowns = LogRateLimiter()
 
     func report(_ notice: StorageNotice) {
         switch notice {
@@ -41,6 +45,17 @@ struct StorageReports: Sendable {
         case .lookingFailed(let error):
             logger.error("failed to look for the newest snapshot: \(error)")
         case .pruningFailed(let error): logger.error("failed to delete old snapshots: \(error)")
+        case .keepingRoomFailed(let error):
+            guard roomFailures.isDue() else { return }
+            logger.error("failed to keep disk space for snapshots, will retry: \(error)")
+        case .pace(let pace):
+            guard pace != .unlimited, slowdowns.isDue() else { return }
+            logger.warning("little disk space is left for the log; limiting the rate of writes")
+        case .droppingLog(let index):
+            logger.warning(
+                "no disk space for a snapshot; dropping the log that the verified state covers",
+                metadata: ["index": "\(index.rawValue)"]
+            )
         }
     }
 

@@ -51,6 +51,7 @@ package actor OverviewCollector {
             return .failure(.unavailable("node is stopping"))
         }
         report.failures = nodeStatus.readinessFailures
+        report.snapshotFailure = engine.snapshotFailure ?? ""
         report.backups = backups?.reach ?? BackupReach()
         report.wallMilliseconds = UInt64(exactly: HostClock.wall())
         report.aclMode = configuration.protection.configured.acls

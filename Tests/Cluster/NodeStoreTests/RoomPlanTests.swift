@@ -1,0 +1,115 @@
+import LMDB
+import Raft
+import RaftStore
+import Replica
+import Testing
+
+@testable import NodeStore
+
+/// The log once grew until 12 MiB were free. No snapshot fitted then, so writes stopped for good.
+@Suite struct RoomPlanTests {
+    /// A state of 200 MiB with one snapshot; the sizes are in MiB.
+    private func facts(free: Int, log: Int) -> RoomFacts {
+        var facts = RoomFacts(space: SnapshotSpace(freeBytes: free << 20), stateBytes: 200 << 20)
+        (facts.space.newestBytes, facts.log.uncoveredBytes) = (200 << 20, log << 20)
+        return facts
+    }
+
+    private let copying = SnapshotProgress(copy: .init(began: 0, logBytes: 200 << 20))
+    private let lackingRoom = SnapshotProgress(isFailing: true, lacksRoom: true)
+
+    /// The decision after the facts have held for so long.
+    private func decide(_ facts: RoomFacts, _ progress: SnapshotProgress = .init(), for: Int64 = 0)
+        -> RoomDecision
+    {
+        var plan = RoomPlan()
+        _ = plan.decide(facts, SnapshotProgress(), now: 0)
+        _ = plan.decide(facts, progress, now: 0)
+        return plan.decide(facts, progress, now: `for`)
+    }
+
+    @Test func `a roomy disk slows nobody and gives nothing up, however late the snapshot`() {
+        var facts = facts(free: 20_000, log: 5_000)
+        (facts.space.olderBytes, facts.log.surplusBytes) = (200 << 20, 500 << 20)
+        let wanted = RoomDecision(keptFreeBytes: 98 << 20, hasRoomForCopy: true)
+        #expect(decide(facts) == wanted && decide(facts, copying, for: 3_600_000) == wanted)
+    }
+
+    @Test func `a snapshot begins early, and the later it is, the slower the writers`() {
+        #expect(!decide(facts(free: 600, log: 100)).wantsSnapshot)
+        #expect(decide(facts(free: 550, log: 150)).wantsSnapshot)
+        let paces = [0, 5_000, 60_000].map { decide(facts(free: 500, log: 400), copying, for: $0) }
+        #expect(paces.map(\.pace) == [.reduced, .slow, .slowest])
+    }
+
+    @Test func `a first snapshot keeps room for the second`() {
+        var facts = facts(free: 900, log: 400)
+        facts.space.newestBytes = 0
+        let early = SnapshotProgress(copy: .init(began: 0, logBytes: 64 << 20, hasAllRows: true))
+        #expect(decide(facts, early).keptFreeBytes >= (200 + 32 - 64) << 20)
+    }
+
+    @Test func `free slots go first, then the older snapshot, then history`() {
+        var facts = facts(free: 150, log: 100)
+        (facts.space.olderBytes, facts.space.historyBytes) = (200 << 20, 200 << 20)
+        facts.log.surplusBytes = 200 << 20
+        #expect(decide(facts).returnsSlots && !decide(facts).dropsOlderSnapshot)
+        #expect(decide(facts).delaysCopy && !decide(facts, for: 5_000).delaysCopy)
+        facts.log.surplusBytes = 0
+        #expect(decide(facts).dropsOlderSnapshot && decide(facts, copying).droppedHistoryBytes == 0)
+        facts.space.olderBytes = 0
+        #expect(decide(facts, copying).droppedHistoryBytes == 82 << 20)
+    }
+
+    @Test func `the older snapshot stays if the newest is lost`() {
+        var facts = facts(free: 150, log: 100)
+        (facts.space.olderBytes, facts.space.newestBytes) = (200 << 20, 0)
+        #expect(!decide(facts).dropsOlderSnapshot)
+    }
+
+    @Test func `no room is kept for a snapshot that cannot fit, or is on another disk`() {
+        #expect(decide(facts(free: 100, log: 50)) == RoomDecision())
+        var apart = facts(free: 5_000, log: 100)
+        (apart.space.logFreeBytes, apart.log.coveredBytes) = (20 << 20, 100 << 20)
+        let decision = decide(apart)
+        #expect(decision.keptFreeBytes == 0 && decision.wantsSnapshot)
+        #expect(decision.dropsOlderSnapshot)
+    }
+
+    @Test func `the log makes way only if that alone lets writes resume`() {
+        var stuck = facts(free: 12, log: 1_300)
+        stuck.refusesWrites = true
+        #expect(decide(stuck, lackingRoom, for: 5_000).dropsCheckpointedLog)
+        #expect(!decide(stuck, lackingRoom, for: 4_000).dropsCheckpointedLog)
+        #expect(!decide(stuck, .init(isFailing: true), for: 5_000).dropsCheckpointedLog)
+        let changes: [(inout RoomFacts) -> Void] = [
+            { $0.refusesWrites = false }, { $0.canReturnSlots = false },
+            { $0.log.uncoveredBytes = 100 << 20 }, { $0.space.historyBytes = 250 << 20 },
+        ]
+        for change in changes {
+            var other = stuck
+            change(&other)
+            #expect(!decide(other, lackingRoom, for: 5_000).dropsCheckpointedLog)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `it drops only what a scanned checkpoint covers`(isBlocked: Bool) {
+        var rescue = LogRescue(durable: LogIndex(5))
+        var file = FileFacts(isSaving: true)
+        func next(_ applied: UInt64, isBlocked: Bool = false) -> LogRescue.Action? {
+            file.use.id = applied
+            return rescue.next(file, applied: LogIndex(applied), isBlocked: isBlocked, now: 0)
+        }
+        rescue.isWanted = true
+        #expect(next(8) == .checkpoint)
+        rescue.passEnded()
+        #expect(next(9) == nil)
+        if !isBlocked { file.durableID = 8 }
+        #expect(next(10, isBlocked: isBlocked) == .scan)
+        file.durableID = 10
+        #expect(next(11) == nil)
+        rescue.passEnded()
+        #expect(next(12) == .dropLog(through: LogIndex(isBlocked ? 5 : 8)))
+    }
+}

@@ -1,0 +1,44 @@
+/// A client that overwrites one key with large values, each at a server of its choice.
+final class Overwriter: LinkOwner {
+    private(set) var writtenBytes = 0
+    /// How many writes were refused for lack of disk space.
+    private(set) var refusalCount = 0
+    var isStopped = false
+    private unowned let run: SimulationRun
+    private let key: String
+    private var link: ClientLink?
+    private var exchange = HTTPExchange()
+    private var valueBytes = 0
+
+    init(of key: String, in run: SimulationRun) { (self.key, self.run) = (key, run) }
+
+    func write() {
+        guard !isStopped else { return }
+        exchange = HTTPExchange()
+        link = ClientLink(to: run.dice.pick(run.hosts), by: .consul, owner: self, in: run)
+        guard let link else { return finish(hasSucceeded: false) }
+        valueBytes = run.dice.number(500...2_000)
+        let value = String(repeating: "v", count: valueBytes)
+        link.send(HTTPExchange.request("PUT", "/v1/kv/\(key)", body: value))
+        run.plan(at: run.now + 10_000_000, kind: 90) { [unowned self, weak link] in
+            if let link { lost(link) }
+        }
+    }
+
+    func received(_ bytes: [UInt8], on link: ClientLink) {
+        guard link === self.link else { return }
+        exchange.add(bytes)
+        guard let response = exchange.next() else { return }
+        if response.status == 200 { writtenBytes += valueBytes }
+        if Array(response.body.utf8).firstPlace(of: "disk") != nil { refusalCount += 1 }
+        finish(hasSucceeded: response.status == 200)
+    }
+
+    func lost(_ link: ClientLink) { if link === self.link { finish(hasSucceeded: false) } }
+
+    private func finish(hasSucceeded: Bool) {
+        link.take()?.close()
+        let pause = hasSucceeded ? run.dice.skewed(5_000...60_000) : 300_000
+        run.plan(at: run.now + pause, kind: 91) { [unowned self] in write() }
+    }
+}
