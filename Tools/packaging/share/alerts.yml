@@ -151,7 +151,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot take a snapshot"
-          description: Its log grows until the disk is full. The line "snapshot failed" has the reason.
+          description: Its log grows until writes are refused. The line "snapshot failed" has the reason.
 
       - alert: RoostBackupFailed
         expr: increase(roost_backup_failed_total[1h]) > 0
