@@ -15,9 +15,12 @@ package struct LoadHistory: Sendable {
     package private(set) var held = HeldClients()
     let naming: LoadNaming
     private var labels = ClientLabels()
+    private let memoryBytes: Int
 
     /// - Parameter tick: the present tick by the wall clock, so that all servers' intervals align.
-    package init(tick: Int, naming: LoadNaming) { (now, self.naming) = (max(0, tick), naming) }
+    package init(tick: Int, naming: LoadNaming, memoryBytes: Int = .max) {
+        (now, self.naming, self.memoryBytes) = (max(0, tick), naming, memoryBytes)
+    }
 
     /// Adds what all event loops have counted in the ticks since the last call.
     package mutating func add(_ loops: [LoopLoad], tickCount: Int = 1) {
@@ -37,7 +40,10 @@ package struct LoadHistory: Sendable {
         intervals.append(interval)
         let oldest = now - FairnessLimits.windowSecondsMax / FairnessLimits.tickSeconds
         intervals.removeAll { $0.ticks.lowerBound < oldest }
-        for tier in LoadLimits.tiers { join(before: now - tier.age, length: tier.length) }
+        for tier in LoadLimits.tiers {
+            let cellsMax = max(memoryBytes / tier.memoryPerCell, LoadLimits.joinedCellsMin)
+            join(before: now - tier.age, length: tier.length, cellsMax: cellsMax)
+        }
     }
 
     private func cells(of rows: [LoadTable.Row], _ clients: [ClientLabel?]) -> [LoadCell] {
@@ -59,7 +65,7 @@ package struct LoadHistory: Sendable {
     }
 
     /// Joins the intervals that begin in the same period of `length`, if that ended by `tick`.
-    private mutating func join(before tick: Int, length: Int) {
+    private mutating func join(before tick: Int, length: Int, cellsMax: Int) {
         var start = 0
         while start < intervals.count, intervals[start].ticks.lowerBound / length < tick / length {
             let first = intervals[start].ticks.lowerBound
@@ -73,7 +79,7 @@ package struct LoadHistory: Sendable {
                 waits: ClientWait.longest(parts.flatMap(\.waits))
             )
             for grouping in LoadQuery.Grouping.allCases {
-                let countMax = min(grouping.cellsMax, LoadLimits.joinedClientCellsMax)
+                let countMax = min(grouping.cellsMax, LoadLimits.joinedClientCellsMax, cellsMax)
                 let folding = CellFolding(parts.flatMap { $0.cells[grouping] ?? [] })
                 joined.cells[grouping] = folding.folded(for: grouping, countMax: countMax)
             }

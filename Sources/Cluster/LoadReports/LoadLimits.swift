@@ -8,8 +8,13 @@
 /// servers and `ReportJSON` to clients. `ClientHoldings` and `SubtreeSizes` add what is held and
 /// stored. `NamespaceCounts` has ZooKeeper's metrics for each top-level znode.
 package enum LoadLimits {
-    /// Intervals that are older than `age` ticks are joined into intervals of `length` ticks.
-    static let tiers = [(age: 30, length: 5), (age: 150, length: 15)]
+    /// Intervals that are older than `age` ticks are joined into intervals of `length` ticks. Each
+    /// of their lists keeps at most one cell for each `memoryPerCell` bytes that the server has.
+    static let tiers = [
+        (age: 30, length: 5, memoryPerCell: 1 << 20),
+        (age: 150, length: 15, memoryPerCell: 2 << 20),
+    ]
+    static let joinedCellsMin = 64
     /// The most cells in an interval. A cell takes about 100 bytes plus its path, and there are
     /// about 80 intervals.
     static let clientCellsMax = 1_280

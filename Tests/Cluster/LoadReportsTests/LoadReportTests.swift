@@ -141,6 +141,18 @@ import Testing
         }
     }
 
+    /// The heap of a server with 128 MiB grew by several megabytes over its first 15 minutes.
+    @Test func `a small server keeps less of old intervals, but their sums`() throws {
+        history = LoadHistory(tick: 0, naming: Self.naming, memoryBytes: 128 << 20)
+        for number in 0..<180 {
+            for each in 0..<10 { send("/a/\(number)/\(each)", from: client(each)) }
+            tick()
+        }
+        #expect(history.intervals[0].cells.values.allSatisfy { $0.count <= 64 })
+        let report = history.report(try query(["seconds": "900"]))
+        #expect(report.rows.map(\.counts.requests) == Array(repeating: 180, count: 10))
+    }
+
     @Test func `only a heavy client that waits twice in a row is held back`() {
         for (waited, names) in [(1_500_000, []), (1_500_000, ["10.0.0.1"]), (500_000, [])] {
             send("/a", from: client(1), times: 100)

@@ -8,6 +8,7 @@ import MembershipDriver
 import MetricTypes
 import NIOCore
 package import NodeRuntime
+import Platform
 import Raft
 import Replica
 import ReplicaMetrics
@@ -41,7 +42,8 @@ package actor LoadCollector: Service {
         self.logger = logger
         history = LoadHistory(
             tick: Int(HostClock.wall() / Self.tickMilliseconds),
-            naming: .ofFrontEnds
+            naming: .ofFrontEnds,
+            memoryBytes: MemoryBudget.process.bytes
         )
         sizes = CachedWalk(SubtreeSizes(naming: .ofFrontEnds), on: engine.loops)
         ephemerals = CachedWalk(EphemeralCounts(), on: engine.loops)
