@@ -122,6 +122,9 @@ package struct AgentLimits: Sendable {
     /// instead of being refused by the server.
     package var requestBytesMax = 48 << 20
     package var requestBytesPerAddressMax = 32 << 20
+    /// The kernel holds only a little of a longer response. A buffer of megabytes would hide a
+    /// slow client's progress from the server for many seconds.
+    static let bufferedResponseBytesMax = 2 << 20
     /// The backoff for a write that servers refuse for lack of memory: about 30 s in all.
     static let busyPauses = Backoff(firstMilliseconds: 20, millisecondsMax: 500)
     package var busyPausesMax = 64

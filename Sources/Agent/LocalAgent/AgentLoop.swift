@@ -39,6 +39,7 @@ final class AgentLoop {
     private lazy var keyFollower = KeyFollower(self, keys: keys)
     let keys: LocalKeys
     private let files: FileThread
+    private var clientCheck: Scheduled<Void>?
     private var sweep: Scheduled<Void>?
     private var clients: [ObjectIdentifier: ClientConnection] = [:]
     private var waiting: [Int: WaitingRead] = [:]
@@ -129,6 +130,7 @@ final class AgentLoop {
         driver.start(from: stored, with: AgentSettings(configuration), runner: runner)
         probe.start()
         sweepLater()
+        checkClientsLater()
         events.start()
         metrics.start()
     }
@@ -179,6 +181,7 @@ final class AgentLoop {
         dns?.stop()
         probe.stop()
         sweep?.cancel()
+        clientCheck?.cancel()
         for client in Array(clients.values) { client.close() }
         rightsQueries.stop()
         events.stop()
@@ -311,11 +314,18 @@ final class AgentLoop {
 
     var clientCount: Int { clients.count }
 
-    private func sweepLater() {
-        sweep = pool.after(configuration.limits.sweepMilliseconds) { [weak self] in
+    private func checkClientsLater() {
+        clientCheck = pool.after(ServingLimits.watchMilliseconds) { [weak self] in
             guard let self, !isStopped else { return }
             let time = now().monotonic
             for client in Array(clients.values) { client.checkProgress(now: time) }
+            checkClientsLater()
+        }
+    }
+
+    private func sweepLater() {
+        sweep = pool.after(configuration.limits.sweepMilliseconds) { [weak self] in
+            guard let self, !isStopped else { return }
             pool.sweep()
             sweepLater()
         }

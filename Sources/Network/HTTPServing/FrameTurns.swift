@@ -32,6 +32,7 @@ package final class FrameTurns: ChannelDuplexHandler {
     private var isWithinFields = false
     private var memory: AddressBudget.Share?
     private var keptSince: Int64?
+    private var stall = StallWatch()
 
     package init(on loop: ServingLoop) { self.loop = loop }
 
@@ -41,6 +42,16 @@ package final class FrameTurns: ChannelDuplexHandler {
         guard keptBytes > 0 else { return 0 }
         keptSince = keptSince ?? now
         return now - (keptSince ?? now)
+    }
+
+    /// Whether the client has stopped within a frame or block whose memory others want. Call it
+    /// once a second.
+    package func mustYield(on channel: any Channel) -> Bool {
+        guard memory != nil, !isPaused else {
+            stall.reset()
+            return false
+        }
+        return stall.mustYield(memory, in: .request, at: keptBytes - frameBytesLeft, on: channel)
     }
 
     package func handlerAdded(context: ChannelHandlerContext) {

@@ -1,7 +1,7 @@
 import Bytes
 package import Fairness
 package import HTTP
-import Listeners
+package import Listeners
 package import NIOCore
 
 /// The server's side of a connection of HTTP/1. It decodes only what its receiver asks for: later
@@ -45,6 +45,13 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     private var requestShare: AddressBudget.Share?
     /// The memory reserved for the response that is written next.
     private var responseShare: AddressBudget.Share?
+    /// The memory of the last counted write, until the socket has taken it.
+    private weak var unsentShare: AddressBudget.Share?
+    private var requestStall = StallWatch()
+    private var responseStall = StallWatch()
+    /// These counts only show progress, and may wrap.
+    private var readCount = 0
+    private var writtenBytes = 0
     /// When `stall` first found the connection waiting for a request, in milliseconds.
     private var dueSince: Int64?
     private var state = State.ready
@@ -106,6 +113,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard state != .closing else { return }
         loop.turns.socketRead(of: lane)
+        readCount &+= 1
         decoder.append(unwrapInboundIn(data))
         resume()
     }
@@ -358,6 +366,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
             return
         }
         mayHaveUnsentBytes = true
+        writtenBytes &+= bytes.readableBytes
         // Reset the stall timer: the previous piece was read, but may have had the same size.
         if promise != nil { progress = WriteProgress() }
         loop.turns.spend(steps: 0, bytes: bytes.readableBytes)
@@ -371,6 +380,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         let address = context.remoteAddress
         _ = loop.responseMemory.hold(bytes.readableBytes, in: &share, for: address)
         isBeyondBudget = share == nil
+        unsentShare = share ?? unsentShare
         let written = promise ?? context.eventLoop.makePromise()
         written.futureResult.assumeIsolated().whenComplete { _ in
             if share.take() == nil { self.isBeyondBudget = false }
@@ -401,19 +411,42 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         context?.close(promise: nil)
     }
 
-    /// Why the connection should be aborted, or nil. Call it every few seconds. Timeouts start at
+    /// Why the connection should be aborted, or nil. Call it once a second. Timeouts start at
     /// the first call that finds the connection waiting, so requests need not read a clock.
-    /// - Parameter requestMillisecondsMax: the time in which a request must arrive. It counts from
-    ///   the request's first byte, or for the first request from connecting. Between requests a
-    ///   connection may be idle without limit.
-    package func stall(now: Int64, requestMillisecondsMax: Int64) -> Stall? {
+    /// - Parameters:
+    ///   - requestMillisecondsMax: the time in which a request must arrive. It counts from the
+    ///     request's first byte, or for the first request from connecting. Between requests a
+    ///     connection may be idle without limit.
+    ///   - download: the memory that the receiver holds for the pieces of a response.
+    package func stall(
+        now: Int64,
+        requestMillisecondsMax: Int64,
+        download: AddressBudget.Share? = nil
+    ) -> Stall? {
         let isBegun = decoder.isWithinBody || decoder.hasInput || !hasRequested
         let isDue = isBegun && state != .closing && takesParts(receiver.demand)
         dueSince = isDue ? dueSince ?? now : nil
         if let dueSince, now - dueSince >= requestMillisecondsMax { return .notSending }
+        if !isDue || state != .ready {
+            requestStall.reset()
+        } else if requestStall.mustYield(requestShare, in: .request, at: readCount, on: channel) {
+            return .notSending
+        }
         guard mayHaveUnsentBytes else { return nil }
         let unsentBytes = channel?.unsentBytes ?? 0
         mayHaveUnsentBytes = unsentBytes > 0
+        if unsentBytes == 0 {
+            responseStall.reset()
+        } else if responseStall.mustYield(
+            unsentShare,
+            requestShare,
+            download,
+            in: .response,
+            at: writtenBytes &- unsentBytes,
+            on: channel
+        ) {
+            return .notReading
+        }
         let stalled = progress.stalledMilliseconds(unsentBytes: unsentBytes, now: now)
         let limit =
             isBeyondBudget

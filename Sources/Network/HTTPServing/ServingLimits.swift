@@ -26,8 +26,8 @@ package enum ServingLimits {
     package static let memoryPollMilliseconds: Int64 = 20
     /// How long a refused client may go on sending, as in Go's server.
     static let lingerMilliseconds: Int64 = 500
-    /// How often a connection checks itself for a stall, if its port does not check it.
-    static let watchMilliseconds: Int64 = 1_000
+    /// How often a connection is checked for a stall.
+    package static let watchMilliseconds: Int64 = 1_000
 
     /// The steps charged to `LoopTurns` for each request, and for each body piece or HTTP/2 frame.
     /// Their bytes are charged separately.

@@ -11,8 +11,9 @@ package import NIOPosix
 /// keeps a UDP socket open, and `ReplySource` has it reply from the address that was asked.
 /// `UnixSocket` listens for clients of this machine. `AcceptPause` pauses a listener while
 /// descriptors are short; `DescriptorReserve` keeps some free. `AddressBudget` shares memory and
-/// connections among clients. `ProbeGate` admits health probes from the excess connections in
-/// `Overflow`. `SocketErrorText` describes errors. `ListenerLimits` has the limits.
+/// connections among clients, `IdleMemory` lends it more, and `StallWatch` takes memory back.
+/// `ProbeGate` admits health probes from the excess connections in `Overflow`. `SocketErrorText`
+/// describes errors. `ListenerLimits` has the limits.
 package struct BoundPort: Sendable {
     package private(set) var number: Int
     package private(set) var listeners: [any Channel] = []

@@ -49,4 +49,16 @@ enum ListenerLimits {
     /// without being counted.
     static let readBytesPerAddressMax = 256 << 20
     static let uncountedReadBytesMax = 256 << 10
+
+    /// The memory for the program's code and the kernel's tables, which is never idle.
+    static let programBytes = 32 << 20
+    /// How long a measurement of the process's memory is used.
+    static let measureMilliseconds: Int64 = 20
+    /// Larger holders leave a margin of the loans to those of up to `modestBytesMax`.
+    static let modestBytesMax = 256 << 10
+    static let modestMarginOneIn = 4
+    /// How long a transfer may stand still while its memory is wanted. A reader gets longer, since
+    /// flow control reports its progress only in large steps.
+    static let stalledRequestSecondsMax = 2
+    static let stalledResponseSecondsMax = 4
 }

@@ -356,12 +356,14 @@ final class ZooKeeperConnection {
         let isRecent = time - progressedAt < max(timeout, ZooKeeperLimits.heldBackMilliseconds)
         if isHeldBack, isRecent, state.phase == .open { client.touch(at: time) }
         if state.phase == .closing { send() }
-        if frames.isFrameLate(at: time) {
-            return close(.slowRequest)
-        }
+        if frames.isFrameLate(at: time, on: self) { return close(.slowRequest) }
         let age = time - meter.statistics.connectedAt
         switch state.sweep(age: age, timeout: limits.sessionlessMilliseconds) {
-        case .checkBacklog: checkBacklog()
+        case .checkBacklog:
+            checkBacklog()
+            if isAttached, output.mustYield(with: frames, on: context?.channel) {
+                drop(.notReading)
+            }
         case .expire:
             loop.traffic.sessionlessExpired += 1
             close(.noSession)

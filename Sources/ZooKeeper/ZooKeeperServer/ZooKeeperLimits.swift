@@ -94,6 +94,8 @@ package struct ZooKeeperLimits: Sendable {
     package var watchesPerConnectionMax = 1_000_000
     /// The most bytes in the paths of one connection's watches.
     package var watchPathBytesMax = 256 << 20
+    /// A connection must borrow the memory for further watches.
+    var unborrowedWatchesMax = Int.max
     /// Memory of all watches, and of those of one address at the default of `maxClientCnxns`.
     static let watchBytesMax = 4 << 30
     static let watchBytesPerAddressMax = 384 << 20
@@ -114,6 +116,9 @@ package struct ZooKeeperLimits: Sendable {
     package var pooledBuffers = 64
     package var pooledBufferBytesMax = 128 << 10
 
+    /// The limits before `fit` lowers them. A backlog may reach its limit here by borrowing.
+    static let ample = ZooKeeperLimits()
+
     package init() {}
 
     /// The memory that watches take: their paths, and their places in two tables.
@@ -126,8 +131,10 @@ package struct ZooKeeperLimits: Sendable {
         let addressMax = Self.watchBytesPerAddressMax * min(max(1, factor), usual)
         return AddressBudget(
             totalMax: memory.limit(Self.watchBytesMax, for: .watches),
-            addressMax: memory.limit(addressMax, for: .watchesOfAddress),
-            uncountedMax: memory.limit(Self.uncountedWatchBytesMax, for: .connection)
+            addressMax: addressMax,
+            loweredTo: memory.share(for: .watchesOfAddress),
+            uncountedMax: memory.limit(Self.uncountedWatchBytesMax, for: .connection),
+            borrowedMax: 2 * memory.share(for: .watches)
         )
     }
 
@@ -153,9 +160,8 @@ package struct ZooKeeperLimits: Sendable {
         memory.lower(&unsentEventBytesMax, to: .task)
         memory.lower(&childListBytesMax, to: .cache)
         memory.lower(&watchPathBytesMax, to: .task)
-        let watchCount =
+        unborrowedWatchesMax =
             memory.share(for: .watchesOfAddress) / Self.watchBytes(paths: 1, pathBytes: 0)
-        watchesPerConnectionMax = min(watchesPerConnectionMax, watchCount)
         pooledBuffers = min(pooledBuffers, memory.share(for: .cache) / pooledBufferBytesMax)
         multiReadBytesMax = max(memory.limit(multiReadBytesMax, for: .response), 2 * frameBytesMax)
     }

@@ -57,6 +57,36 @@ struct StreamMemoryTests {
         #expect(try plain.received().hasPrefix("HTTP/1.1 200") && second[waiting].status == 200)
     }
 
+    @Test func `an unread stream yields its memory only when a read waits`() throws {
+        let (first, second) = (try MultiplexedClient(node), try MultiplexedClient(node))
+        try first.ask("PUT", "/v1/kv/a", body: String(repeating: "x", count: 400_000))
+        let unread = first.open("GET", "/v1/kv/a")
+        try pass(seconds: 8, first)
+        #expect(first[unread].reset == nil)
+        let waiting = second.open("GET", "/v1/kv/a")
+        try pass(seconds: 3, first, second)
+        #expect(first[unread].reset == .cancel && second[waiting].status == 200)
+        #expect(first.server.isActive)
+    }
+
+    @Test func `an unfinished body yields its memory after a refusal`() throws {
+        let (first, second) = (try MultiplexedClient(node), try MultiplexedClient(node))
+        let body = String(repeating: "x", count: 100_000)
+        let silent = first.open("PUT", "/v1/kv/a", body: body, ends: false)
+        try pass(seconds: 4, first)
+        #expect(try second.ask("PUT", "/v1/kv/a", body: body).reset == .refusedStream)
+        try pass(seconds: 2, first)
+        #expect(first[silent].reset == .refusedStream)
+        #expect(try second.ask("PUT", "/v1/kv/a", body: body).text == "true")
+    }
+
+    private func pass(seconds: Int, _ clients: MultiplexedClient...) throws {
+        for _ in 0..<10 * seconds {
+            try node.replica.advance(milliseconds: 100)
+            for client in clients { try client.exchange() }
+        }
+    }
+
     @Test func `waiting reads count over all connections`() throws {
         let (first, second) = (try MultiplexedClient(node), try MultiplexedClient(node))
         for _ in 0..<100 { first.open("GET", "/v1/kv/a?index=1000") }

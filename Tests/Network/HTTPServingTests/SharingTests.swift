@@ -36,6 +36,17 @@ struct SharingTests {
         #expect(ports.allSatisfy { $0.bodies == [half + half] } && budget.total == 0)
     }
 
+    @Test func `a body that stands still yields its memory to one that waits`() throws {
+        let ports = try ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(connect)
+        for port in ports { try port.send(TestPort.head(bodyBytes: 1_000) + half) }
+        for second in 0...2 {
+            try ports[1].send("x")
+            eventLoop.advanceTime(by: .seconds(1))
+            let stalls = ports.map { $0.socket?.stall(now: 0, requestMillisecondsMax: .max) }
+            #expect(stalls == [second == 2 ? .notSending : nil, nil, nil])
+        }
+    }
+
     @Test func `a body counts while it is handled, and a head until its client goes`() throws {
         let port = try connect(from: "10.0.0.1")
         port.endDemand = .nothing

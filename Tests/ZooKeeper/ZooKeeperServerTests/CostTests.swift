@@ -252,6 +252,22 @@ import ZooKeeperServer
         #expect(!client.isOpen && budget.total == 0)
     }
 
+    @Test(arguments: [true, false])
+    func `an unfinished frame yields to a waiter only if it stands still`(isSilent: Bool) throws {
+        let budget = AddressBudget(totalMax: 1, addressMax: 1, uncountedMax: 100)
+        let node = try TestNode { $0.requestMemory = budget }
+        let (holder, waiter) = (try node.open(), try node.open())
+        let long = Ask.set(1, "/", Array(repeating: 1, count: 2_000))
+        try holder.send(long.dropLast(100))
+        try waiter.send(long)
+        for _ in 0..<8 {
+            if !isSilent { try holder.send([1]) }
+            try node.replica.advance(milliseconds: 500)
+        }
+        #expect(holder.isOpen != isSilent)
+        #expect(try waiter.frames().count == (isSilent ? 1 : 0))
+    }
+
     @Test func `a long multiRead waits for memory`() throws {
         let budget = AddressBudget(totalMax: 1, addressMax: 1)
         var other: AddressBudget.Share?

@@ -322,6 +322,9 @@ final class ClientConnection: RequestReceiver {
         if !isRequestEnded || response.bodyBytes == nil && !isChunked {
             options.connection = .close
         }
+        if response.bodyBytes ?? 0 > AgentLimits.bufferedResponseBytesMax {
+            socket?.channel?.limitUnsentBytes(to: MultiplexLimits.streamWindowBytes / 2)
+        }
         socket?.send(response, for: options, headers: agent.configuration.responseHeaders)
     }
 

@@ -19,7 +19,7 @@ final class BodyStreamer {
     private weak var owner: ConsulConnection?
     private var sentBytes = 0
     private var reading: WorkerJob?
-    private var memory: AddressBudget.Share?
+    private(set) var memory: AddressBudget.Share?
 
     init(for connection: ConsulConnection) {
         loop = connection.loop
@@ -91,7 +91,9 @@ final class BodyStreamer {
             loop.connections.serving.responseMemory, ConsulLimits.bodyFilePieceBytes
         )
         let address = connection.transport.channel?.remoteAddress
-        guard budget.hold(bytes, in: &memory, for: address, leavesHalf: true) else { return false }
+        guard budget.hold(bytes, in: &memory, for: address, from: .halfOfBudget) else {
+            return false
+        }
         let (workers, offset) = (loop.services.workers, sentBytes)
         reading = workers.submit(for: connection.share, on: loop.eventLoop) { _ in
             Result<[UInt8]?, any Error> { try file.piece(at: offset) }

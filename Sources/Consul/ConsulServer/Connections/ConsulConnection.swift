@@ -529,8 +529,10 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         }
         if case .stream(let source) = work, source.awaitsEvents { return }
         let limit = loop.limits.requestMillisecondsMax
-        guard let stall = transport.stall(now: now, requestMillisecondsMax: limit) else { return }
-        drop(stall == .notSending ? .notSending : .notReading)
+        let streamer: BodyStreamer? = if case .export(let streamer) = work { streamer } else { nil }
+        let download = streamer?.memory
+        let stall = transport.stall(now: now, requestMillisecondsMax: limit, download: download)
+        if let stall { drop(stall == .notSending ? .notSending : .notReading) }
     }
 
     /// Closes without a response.

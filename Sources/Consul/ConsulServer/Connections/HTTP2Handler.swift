@@ -3,6 +3,7 @@ import DequeModule
 import Fairness
 import HTTP
 import HTTPServing
+import Listeners
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
@@ -33,6 +34,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
     private var postponed: Deque<HTTP2StreamID> = []
     private var outbox: [(frame: HTTP2Frame, promise: EventLoopPromise<Void>?)] = []
     private var progress = WriteProgress()
+    private var stall = StallWatch()
     private var state = State.serving
     /// The last stream that a GOAWAY is to name at the end of the turn.
     private var lastServed: HTTP2StreamID?
@@ -297,14 +299,20 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         guard turns.unfinishedMilliseconds(now: now) < loop.limits.requestMillisecondsMax else {
             return drop(.notSending)
         }
+        if turns.mustYield(on: context.channel) { return drop(.notSending) }
         postponed.removeAll { streams[$0] == nil }
         // Other connections may have made room.
         if !postponed.isEmpty { awaitTurnEnd() }
-        let stalled = progress.stalledMilliseconds(
-            unsentBytes: context.channel.unsentBytes,
-            now: now
-        )
-        if stalled > ServingLimits.stalledMillisecondsMax { drop(.notReading) }
+        if isUnread(context.channel, now: now) { drop(.notReading) }
+    }
+
+    private func isUnread(_ channel: any Channel, now: Int64) -> Bool {
+        let unsent = channel.unsentBytes
+        let stalled = progress.stalledMilliseconds(unsentBytes: unsent, now: now)
+        if unsent == 0 { stall.reset() }
+        let (requests, responses) = (budget.requests, budget.responses)
+        return stalled > ServingLimits.stalledMillisecondsMax
+            || stall.mustYield(requests, responses, in: .response, at: unsent, on: channel)
     }
 
     private func drop(_ reason: HTTPPortPolicy.CloseReason) {

@@ -2,6 +2,7 @@ import ConsulProtocol
 import Fairness
 import HTTP
 import HTTPServing
+import Listeners
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
@@ -20,10 +21,11 @@ final class HTTP2Stream {
     var isRequestComplete = false
     /// Whether the method is HEAD. Its response must have no body, even if it is an error.
     var isOfHead = false
-    /// Whether a frame was sent or the window has grown since the last call of `isStalled`.
+    /// Whether a frame was sent or the window has grown since the last call of `stall`.
     var hasProgressed = false
     private var state = State.open
     private var progressedAt: Int64 = 0
+    private var stallWatch = StallWatch()
     /// The bytes of the body for which no window update has been sent yet.
     private var unacknowledgedBytes = 0
 
@@ -133,10 +135,24 @@ final class HTTP2Stream {
 
     var channel: (any Channel)? { handler.channel }
 
-    func isStalled(now: Int64) -> Bool {
-        guard state == .sending else { return false }
+    /// See `HTTP1Connection.stall`.
+    func stall(now: Int64, download: AddressBudget.Share?) -> HTTP1Connection.Stall? {
+        if state == .sending { return isUnread(now: now, download: download) ? .notReading : nil }
+        guard !isRequestComplete, takesBody, held.countedRequest > 0, request.upload == nil,
+            stallWatch.mustYield(handler.budget.requests, in: .request, at: held.request)
+        else { return nil }
+        // The body may only have waited behind other streams, so the client may repeat it.
+        reset(.refusedStream)
+        return .notSending
+    }
+
+    private func isUnread(now: Int64, download: AddressBudget.Share?) -> Bool {
+        // A full socket holds all streams up, so then the connection is judged as a whole.
+        if hasProgressed || channel?.isWritable == false { stallWatch.reset() }
         if hasProgressed { (hasProgressed, progressedAt) = (false, now) }
+        let response = held.countedResponse > 0 ? handler.budget.responses : nil
         return now - progressedAt > ServingLimits.stalledMillisecondsMax
+            || stallWatch.mustYield(response, download, in: .response, at: 0)
     }
 
     // MARK: Ending

@@ -33,8 +33,8 @@ struct StreamBudget {
     private let serving: ServingLoop
     private var total = Share()
     private var uncountedWrites = 0
-    private var requests: AddressBudget.Share?
-    private var responses: AddressBudget.Share?
+    private(set) var requests: AddressBudget.Share?
+    private(set) var responses: AddressBudget.Share?
     private var reads: AddressBudget.Share?
 
     init(_ limits: ConsulLimits, within serving: ServingLoop) {
@@ -59,7 +59,10 @@ struct StreamBudget {
     mutating func add(request bytes: Int, to share: inout Share) -> Bool {
         let size = share.request + bytes
         let isSmall = size <= smallBytesMax
-        guard isSmall || bytes <= 0 || total.request + bytes <= bytesMax else { return false }
+        guard isSmall || bytes <= 0 || total.request + bytes <= bytesMax else {
+            requests?.markWanted()
+            return false
+        }
         let isCounted = !isSmall || share.kind == .countedWrite
         let counted = isCounted ? size + ConsulLimits.streamOverheadBytes : 0
         let isRead = isSmall && share.kind == .read
@@ -77,13 +80,23 @@ struct StreamBudget {
         _ = add(request: -bytes, to: &share)
     }
 
-    mutating func hasRoom() -> Bool {
-        guard total.response < bytesMax else { return false }
-        let probe = serving.responseMemory.uncountedMax + 1
-        return count(responseBytes: probe) && count(responseBytes: -probe)
+    /// Whether a response of any size has room.
+    mutating func hasRoom() -> Bool { hasRoom(for: 0, from: .budget) }
+
+    mutating func hasRoom(forResponse bytes: Int) -> Bool {
+        // A loan may be gone when the response is added, which must not drop the response.
+        bytes <= smallBytesMax
+            || hasRoom(for: bytes, from: total.response < shareBytesMax ? .budgetOrLoan : .budget)
     }
 
-    mutating func hasRoom(forResponse bytes: Int) -> Bool { bytes <= smallBytesMax || hasRoom() }
+    private mutating func hasRoom(for bytes: Int, from source: AddressBudget.Source) -> Bool {
+        guard total.response < bytesMax else {
+            responses?.markWanted()
+            return false
+        }
+        let probe = max(bytes, serving.responseMemory.uncountedMax + 1)
+        return count(responseBytes: probe, from: source) && count(responseBytes: -probe)
+    }
 
     /// Charges a response. Reads have waited for `hasRoom`, but a transaction cannot be repeated.
     /// So the connection may hold twice its limit, or `shareBytesMax` if the address has no room.
@@ -134,9 +147,13 @@ struct StreamBudget {
         return true
     }
 
-    private mutating func count(responseBytes bytes: Int) -> Bool {
+    private mutating func count(
+        responseBytes bytes: Int,
+        from source: AddressBudget.Source = .budgetOrLoan
+    ) -> Bool {
+        if bytes == 0 { return true }
         let (sum, address) = (total.countedResponse + bytes, address)
-        guard bytes == 0 || serving.responseMemory.hold(sum, in: &responses, for: address) else {
+        guard serving.responseMemory.hold(sum, in: &responses, for: address, from: source) else {
             return false
         }
         total.countedResponse = sum

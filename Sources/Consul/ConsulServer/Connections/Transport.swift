@@ -2,6 +2,7 @@ import ConsulProtocol
 import Fairness
 import HTTP
 import HTTPServing
+import Listeners
 import NIOCore
 
 /// What carries the responses of a `ConsulConnection`.
@@ -139,10 +140,13 @@ enum Transport {
         }
     }
 
-    func stall(now: Int64, requestMillisecondsMax limit: Int64) -> HTTP1Connection.Stall? {
+    func stall(now: Int64, requestMillisecondsMax limit: Int64, download: AddressBudget.Share?)
+        -> HTTP1Connection.Stall?
+    {
         switch self {
-        case .socket(let socket): socket.stall(now: now, requestMillisecondsMax: limit)
-        case .stream(let stream): stream.isStalled(now: now) ? .notReading : nil
+        case .socket(let socket):
+            socket.stall(now: now, requestMillisecondsMax: limit, download: download)
+        case .stream(let stream): stream.stall(now: now, download: download)
         case .closed: nil
         }
     }

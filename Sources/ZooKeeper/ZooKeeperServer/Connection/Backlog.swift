@@ -8,7 +8,7 @@ struct Backlog {
 
     /// Bytes that were handed to the channel, and those of them that the client has taken.
     private var written = 0
-    private var taken = 0
+    private(set) var taken = 0
     /// The time since which the client has taken nothing; nil while the channel has room.
     private var stalledSince: Int64?
     /// Bytes of events that were added while the channel was full.

@@ -12,6 +12,7 @@ final class ClientOutput {
     /// slower.
     var isWritable = true
     private var backlog = Backlog()
+    private var stall = StallWatch()
     /// The memory reserved for long, unread and promised responses.
     private var memory: ReservedMemory
     /// An upper bound of the bytes that the full channel has not sent; 0 while it has room.
@@ -65,7 +66,8 @@ final class ClientOutput {
     private func cover(adding bytes: Int, limit: Int, canWait: Bool = true) -> Bool {
         let total = channelBytes + unsentBytes + promisedBytes + bytes
         if total <= loop.limits.unsentBytesMax { return true }
-        return total <= limit && memory.grow(to: total, for: client.address, leavesHalf: canWait)
+        let source: AddressBudget.Source = canWait ? .halfOfBudget : .budgetOrLoan
+        return total <= limit && memory.grow(to: total, for: client.address, from: source)
     }
 
     private func releaseMemory(channelBytes bytes: Int) {
@@ -102,5 +104,24 @@ final class ClientOutput {
         let unsent = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
         if let unsent { releaseMemory(channelBytes: unsent) }
         return backlog.check(unsentBytes: unsent, at: loop.now, loop.limits)
+    }
+
+    /// Whether the client reads nothing while others want the memory of its responses, or of the
+    /// requests behind them. Call it once a second, after `checkBacklog`.
+    func mustYield(with frames: FrameReader, on channel: @autoclosure () -> (any Channel)?) -> Bool
+    {
+        guard !isWritable else {
+            stall.reset()
+            return false
+        }
+        // A client that reads only after it has sent everything makes progress by sending.
+        return stall.mustYield(
+            memory.share,
+            frames.memory.share,
+            frames.backlogMemory.share,
+            in: .response,
+            at: backlog.taken + frames.backlogMemory.bytes,
+            on: channel()
+        )
     }
 }

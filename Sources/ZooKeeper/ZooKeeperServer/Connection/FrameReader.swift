@@ -1,4 +1,5 @@
 import Bytes
+import Listeners
 import LogCommands
 import Logging
 import MetricTypes
@@ -30,7 +31,7 @@ final class FrameReader {
     private let writes: ZnodeWrites
     /// The memory reserved for the commands in the log, and for the whole of the first unparsed
     /// frame.
-    private var memory: ReservedMemory
+    private(set) var memory: ReservedMemory
     private var frameBytes = 0
     /// When the first unparsed frame began to arrive, in milliseconds; nil if there is none or it
     /// must wait.
@@ -42,8 +43,9 @@ final class FrameReader {
     private(set) var isOverfull = false
     /// The memory reserved for a backlog of unparsed requests. It comes from the response budget,
     /// so that it never delays another client's write.
-    private var backlogMemory: ReservedMemory
+    private(set) var backlogMemory: ReservedMemory
     private var yieldsMemory = false
+    private var stall = StallWatch()
 
     init(of client: ZooKeeperClient, writes: ZnodeWrites) {
         self.client = client
@@ -83,10 +85,18 @@ final class FrameReader {
     func limit(ofWaiting bytes: Int, isUnread: Bool) -> Int {
         backlogMemory.shrink(to: bytes)
         if lacksMemory { return 0 }
-        guard isUnread, mustWait, bytes > loop.limits.unparsedBytesMax,
-            backlogMemory.grow(to: bytes, for: client.address, leavesHalf: true)
-        else { return loop.limits.unparsedBytesMax }
-        return loop.limits.backlogBytesMax
+        guard isUnread, mustWait, bytes > loop.limits.unparsedBytesMax else {
+            return loop.limits.unparsedBytesMax
+        }
+        return limit(ofBacklog: bytes)
+    }
+
+    private func limit(ofBacklog bytes: Int) -> Int {
+        let isHeld =
+            bytes <= loop.limits.backlogBytesMax
+            && backlogMemory.grow(to: bytes, for: client.address, from: .halfOfBudget)
+            || backlogMemory.grow(to: bytes, for: client.address, from: .loan)
+        return isHeld ? ZooKeeperLimits.ample.backlogBytesMax : loop.limits.unparsedBytesMax
     }
 
     func release() {
@@ -94,9 +104,16 @@ final class FrameReader {
         backlogMemory.shrink(to: 0)
     }
 
+    /// Whether an unfinished frame must be given up. Call it once a second.
     /// - Parameter time: the present time in milliseconds.
-    func isFrameLate(at time: Int64) -> Bool {
-        time - (frameBegan ?? time) >= loop.limits.frameMilliseconds
+    func isFrameLate(at time: Int64, on connection: ZooKeeperConnection) -> Bool {
+        guard let frameBegan else {
+            stall.reset()
+            return false
+        }
+        let (position, channel) = (Int(connection.input.receivedAt), connection.context?.channel)
+        return time - frameBegan >= loop.limits.frameMilliseconds
+            || stall.mustYield(memory.share, in: .request, at: position, on: channel)
     }
 
     private func handleFrames(_ span: RawSpan, on connection: ZooKeeperConnection) -> Int {
@@ -119,7 +136,7 @@ final class FrameReader {
                 memory.grow(
                     to: writes.pipeline.commandBytes + Int(length),
                     for: client.address,
-                    leavesHalf: yieldsMemory || !writes.pipeline.isEmpty
+                    from: yieldsMemory || !writes.pipeline.isEmpty ? .halfOfBudget : .budgetOrLoan
                 )
             else {
                 (mustWait, lacksMemory) = (true, true)

@@ -5,7 +5,7 @@ struct InputBuffer {
     /// The arrival time of the requests being parsed, or of the first waiting request.
     private(set) var arrivedAt: Int64 = 0
     /// When bytes arrived last.
-    private var receivedAt: Int64 = 0
+    private(set) var receivedAt: Int64 = 0
     /// The unparsed bytes. The buffer holds no memory while it is empty.
     private var unparsed = ByteBuffer()
     private(set) var isPaused = false

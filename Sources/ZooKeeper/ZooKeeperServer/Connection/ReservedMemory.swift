@@ -6,9 +6,9 @@ import NIOCore
 struct ReservedMemory {
     private let budget: AddressBudget
     private let uncountedBytes: Int
-    private var share: AddressBudget.Share?
+    private(set) var share: AddressBudget.Share?
     /// The bytes that the connection may hold without asking the budget.
-    private var bytes: Int
+    private(set) var bytes: Int
 
     private static let stepBytes = 64 << 10
 
@@ -23,23 +23,23 @@ struct ReservedMemory {
     mutating func grow(
         to needed: Int,
         for address: @autoclosure () -> SocketAddress?,
-        leavesHalf: @autoclosure () -> Bool = false
+        from source: @autoclosure () -> AddressBudget.Source = .budgetOrLoan
     ) -> Bool {
-        needed <= bytes || hold(needed, for: address(), leavesHalf: leavesHalf())
+        needed <= bytes || hold(needed, for: address(), from: source())
     }
 
     mutating func shrink(to needed: Int) {
-        if isCounted, needed < bytes { _ = hold(needed, for: nil) }
+        if isCounted, needed < bytes { _ = hold(needed, for: nil, from: .budget) }
     }
 
-    private mutating func hold(_ needed: Int, for address: SocketAddress?, leavesHalf: Bool = false)
-        -> Bool
-    {
+    private mutating func hold(
+        _ needed: Int,
+        for address: SocketAddress?,
+        from source: AddressBudget.Source
+    ) -> Bool {
         let rounded = (needed + Self.stepBytes - 1) / Self.stepBytes * Self.stepBytes
         let amount = needed > uncountedBytes ? rounded : uncountedBytes
-        guard budget.hold(amount, in: &share, for: address, leavesHalf: leavesHalf) else {
-            return false
-        }
+        guard budget.hold(amount, in: &share, for: address, from: source) else { return false }
         bytes = amount
         return true
     }

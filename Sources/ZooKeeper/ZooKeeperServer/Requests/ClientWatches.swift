@@ -1,5 +1,6 @@
 import Bytes
 import Fairness
+import Listeners
 import LogCommands
 import Replica
 import StateMachine
@@ -47,7 +48,11 @@ final class ClientWatches {
         let bytes = ZooKeeperLimits.watchBytes(paths: paths, pathBytes: pathBytes)
         guard paths <= loop.limits.watchesPerConnectionMax,
             pathBytes <= loop.limits.watchPathBytesMax,
-            memory.grow(to: bytes, for: client.address)
+            memory.grow(
+                to: bytes,
+                for: client.address,
+                from: paths > loop.limits.unborrowedWatchesMax ? .loan : .budgetOrLoan
+            )
         else {
             return isExceeded = true
         }

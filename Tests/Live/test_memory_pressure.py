@@ -1,0 +1,132 @@
+"""Clients of a small server borrow idle memory, and lose theirs only if they stall while others wait."""
+
+import contextlib
+import select
+import socket
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from jute import OP, Closed, Session, buffer, integer, path_watch, set_body
+from multiplexed import Multiplexed
+from servers import http_get
+from test_agent import Agent
+from test_memory import server_with
+
+pytestmark = pytest.mark.roost_only
+
+VALUE = bytes(500_000)
+# Below the 30 s after which a silent client is closed in any case.
+SECONDS = 20
+WRITE = buffer(integer(1) + integer(OP["setData"]) + set_body("/a", VALUE))
+PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: roost\r\nContent-Length: 500000\r\n\r\n" + VALUE
+
+
+@pytest.fixture
+def small(tmp_path):
+    with server_with(128, tmp_path / "server") as server:
+        Session(server.zookeeper).create("/a", VALUE)
+        assert put(server) == 200
+        yield server
+
+
+@pytest.fixture
+def connect():
+    """Opens sockets that buffer as little as those of a real network."""
+    with contextlib.ExitStack() as stack:
+        def open_socket(address):
+            connection = stack.enter_context(socket.socket())
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16_384)
+            connection.settimeout(SECONDS)
+            connection.connect(("127.0.0.1", int(address.rpartition(":")[2])))
+            return connection
+        yield open_socket
+
+
+def put(process):
+    return http_get(urllib.request.Request(f"{process.http}/v1/kv/a", VALUE, method="PUT"), SECONDS)[0]
+
+
+def readable(sockets, seconds):
+    poll = select.poll()
+    for each in sockets:
+        poll.register(each, select.POLLIN)
+    return bool(poll.poll(seconds * 1000))
+
+
+def test_silent_writers_yield_and_a_slow_one_does_not(small, connect):
+    slow, healthy, *silent = (Session(connect(small.zookeeper), timeout=40000) for _ in range(22))
+    for session in [slow, *silent]:
+        session.send_raw(WRITE[:20_000])
+    sent = 20_000
+    while not readable([session.socket for session in silent], 0.1):
+        assert sent < 20_000 + 10 * SECONDS, "no silent client was closed"
+        slow.send_raw(WRITE[sent:sent + 1])
+        sent += 1
+    slow.send_raw(WRITE[sent:])
+    healthy.send_raw(WRITE)
+    assert [slow.read(SECONDS).err, healthy.read(SECONDS).err] == [0, 0]
+
+
+@pytest.mark.parametrize("port", ["server", "agent"])
+def test_silent_bodies_yield(small, connect, port, tmp_path, request):
+    process, count = small, 20
+    if port == "agent":
+        process, count = Agent(tmp_path / "agent", [small]), 80
+        request.addfinalizer(process.discard)
+        process.start()
+    silent = [connect(process.http) for _ in range(count)]
+    for connection in silent:
+        connection.sendall(PUT[:20_000])
+    assert readable(silent, SECONDS), "no silent client was closed"
+    assert put(process) == 200
+
+
+@pytest.mark.parametrize("protocol", ["zookeeper", "http1", "http2"])
+def test_silent_readers_yield_and_a_slow_one_does_not(small, connect, protocol):
+    slow = Session(connect(small.zookeeper), timeout=40000)
+    slow.create("/large", 2 * VALUE)
+    slow.send("getData", path_watch("/large"))
+    assert readable([slow.socket], SECONDS)
+    for _ in range(56):
+        if protocol == "zookeeper":
+            Session(connect(small.zookeeper), timeout=40000).send("getData", path_watch("/large"))
+        elif protocol == "http1":
+            connect(small.http).sendall(b"GET /v1/kv/a HTTP/1.1\r\nHost: roost\r\n\r\n")
+        else:
+            Multiplexed(connect(small.http)).send("GET", "/v1/kv/a")
+    healthy = Session(small.zookeeper, timeout=40000)
+    while "does not read" not in small.log():
+        assert len(slow.received) < 40_000 * SECONDS, "no silent client was closed"
+        assert healthy.silent(0.1)
+        piece = slow.socket.recv(4_000)
+        assert piece, "the slow client was closed"
+        slow.received += piece
+    healthy.send("getData", path_watch("/large"))
+    assert [slow.read(SECONDS).err, healthy.read(SECONDS).err] == [0, 0]
+
+
+def test_a_client_that_sends_everything_before_it_reads_borrows_memory(small, connect):
+    """Client and server waited for each other."""
+    session = Session(connect(small.zookeeper), timeout=40000)
+    session.send_together("getData", [path_watch("/a")] * 40)
+    for _ in range(40):
+        session.send_raw(WRITE)
+    assert {session.read(60).err for _ in range(80)} == {0}
+
+
+def test_watches_borrow_memory_but_leave_enough_for_a_burst(small):
+    def keeps_watches(session, number):
+        paths = b"".join(buffer(f"/{number}/{each}".ljust(50, "x").encode()) for each in range(5_000))
+        session.send("setWatches", bytes(8) + integer(0) + integer(5_000) + paths + integer(0), xid=-8)
+        with contextlib.suppress(Closed):
+            return session.read(60).err == 0
+        return False
+
+    sessions = [Session(small.zookeeper, timeout=40000) for _ in range(50)]
+    # The share of one address holds the watches of 11 of them.
+    assert 16 < sum(keeps_watches(session, number) for number, session in enumerate(sessions)) < 45
+    with ThreadPoolExecutor(16) as pool:
+        assert set(pool.map(put, [small] * 100)) == {200}

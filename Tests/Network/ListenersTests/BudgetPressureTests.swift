@@ -1,0 +1,82 @@
+import NIOCore
+import Testing
+
+@testable import Listeners
+
+/// Budgets refused clients while most memory was free, and silent holders kept theirs for 30 s.
+@Suite("Budgets act on real pressure")
+struct BudgetPressureTests {
+    private final class Holder {
+        let budget: AddressBudget
+        let address: SocketAddress
+        var share: AddressBudget.Share?
+        private var watch = StallWatch()
+
+        init(_ budget: AddressBudget, host: Int = 1) throws {
+            self.budget = budget
+            address = try SocketAddress(ipAddress: "10.0.0.\(host)", port: 1)
+        }
+
+        func holds(_ bytes: Int, from source: AddressBudget.Source = .budgetOrLoan) -> Bool {
+            budget.hold(bytes, in: &share, for: address, from: source)
+        }
+
+        func yields(at position: Int = 0, in transfer: StallWatch.Transfer = .request) -> Bool {
+            watch.mustYield(share, in: transfer, at: position)
+        }
+    }
+
+    private func makeBudget(usedBytes: Int?) -> AddressBudget {
+        let lender = IdleMemory(of: 128 << 20) { usedBytes }
+        return AddressBudget(totalMax: 2, addressMax: 1, borrowedMax: 4 << 20, from: lender)
+    }
+
+    @Test func `loans leave room to modest holders and to other addresses`() throws {
+        let budget = makeBudget(usedBytes: 0)
+        let holders = try [1, 1, 1, 2].map { try Holder(budget, host: $0) }
+        #expect(holders[0].holds(1) && holders[1].holds(3 << 20))
+        #expect(!holders[2].holds(1 << 20) && holders[2].holds(100_000))
+        #expect(holders[3].holds(1 << 20, from: .budget))
+        #expect(holders[1].holds(1 << 20) && holders[2].holds(1 << 20))
+        #expect(holders.allSatisfy { $0.holds(0) } && budget.total == 0)
+    }
+
+    @Test(arguments: [64 << 20, nil])
+    func `nothing is lent unless memory is known to be idle`(usedBytes: Int?) throws {
+        let holder = try Holder(makeBudget(usedBytes: usedBytes))
+        #expect(!holder.holds(1, from: .loan) && holder.holds(1))
+    }
+
+    @Test func `loans count until the next measurement`() {
+        let (lender, now) = (IdleMemory(of: 128 << 20) { 40 << 20 }, NIODeadline.now())
+        let grants = [false, false, true].map { lender.lend(5 << 20, isModest: $0, now: now) }
+        #expect(grants == [true, false, true])
+        #expect(lender.lend(5 << 20, isModest: false, now: now + .seconds(1)))
+    }
+
+    @Test func `a limit that was not lowered is not exceeded by loans`() throws {
+        let budget = AddressBudget(totalMax: 9, addressMax: 5, loweredTo: 6, borrowedMax: 9)
+        #expect(try !Holder(budget).holds(1, from: .loan))
+    }
+
+    @Test(arguments: [(StallWatch.Transfer.request, 2), (.response, 4)])
+    func `only a holder without progress yields`(transfer: StallWatch.Transfer, after: Int) throws {
+        let budget = makeBudget(usedBytes: nil)
+        let (silent, slow) = (try Holder(budget), try Holder(budget, host: 2))
+        #expect(silent.holds(1) && slow.holds(1))
+        for second in 0..<10 {
+            #expect(try !Holder(budget, host: 3).holds(1))
+            #expect(silent.yields(in: transfer) == (second >= after))
+            #expect(!slow.yields(at: second, in: transfer))
+        }
+    }
+
+    @Test func `a silent holder keeps memory that would help nobody`() throws {
+        let budget = AddressBudget(totalMax: 10, addressMax: 1)
+        let holders = try [1, 2].map { try Holder(budget, host: $0) }
+        #expect(holders.allSatisfy { $0.holds(1) })
+        for _ in 0..<10 { #expect(holders.map { $0.yields() } == [false, false]) }
+        #expect(try !Holder(budget, host: 2).holds(1))
+        #expect(holders.map { $0.yields() } == [false, true])
+    }
+}
