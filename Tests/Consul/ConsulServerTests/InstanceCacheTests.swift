@@ -33,4 +33,18 @@ import Testing
         let restored = InstanceCache.Version(nodeIndex: 5, restoreIndex: 9)
         #expect(has("a") && cache.row(for: key("a"), at: restored) == nil)
     }
+
+    /// The rows of removed instances piled up for hours, until the cache was full.
+    @Test func `an unused row makes room after some minutes`() {
+        let json = [UInt8](repeating: 0, count: 1_000)
+        let row = InstanceCache.Row(version: version, json: json, isPassing: true)
+        for node: ByteString in ["used", "removed"] { cache.store(row, for: key(node)) }
+        for minute: Int64 in [5, 10] {
+            cache.sweep(now: minute * 60_000)
+            #expect(cache.row(for: key("used"), at: version) != nil)
+        }
+        cache.store(row, for: key("new"))
+        #expect(cache.row(for: key("removed"), at: version) == nil)
+        #expect(cache.row(for: key("new"), at: version) != nil)
+    }
 }

@@ -33,7 +33,9 @@ final class InstanceCache: Sendable {
     }
 
     private struct Contents {
-        var rows: [Key: Row] = [:]
+        var rows: [Key: (row: Row, usedAt: Int64)] = [:]
+        /// The time of the last sweep, in milliseconds. It is precise enough for `usedAt`.
+        var sweptAt: Int64 = 0
         var bytes = 0
         var refusedBytes = 0
     }
@@ -43,8 +45,11 @@ final class InstanceCache: Sendable {
     /// The memory of a row besides its JSON and names.
     private static let rowOverheadBytes = 224
     /// A full cache keeps its rows until it has refused this many times its size, and is then
-    /// emptied. So it serves a part of a catalog that does not fit, and drops removed instances.
+    /// emptied. So it serves a part of a catalog that does not fit.
     private static let refusalFactor = 8
+    /// Unused rows, as of removed instances, are dropped after more than a query's default wait.
+    private static let unusedMillisecondsMax: Int64 = 420_000
+    private static let sweepMilliseconds: Int64 = 60_000
 
     private let contents = Mutex(Contents())
     private let bytesMax: Int
@@ -52,22 +57,44 @@ final class InstanceCache: Sendable {
     init(bytesMax: Int) { self.bytesMax = bytesMax }
 
     func row(for key: Key, at version: Version) -> Row? {
-        let row = contents.withLock { $0.rows[key] }
+        let row = contents.withLock { contents -> Row? in
+            guard let place = contents.rows.index(forKey: key) else { return nil }
+            contents.rows.values[place].usedAt = contents.sweptAt
+            return contents.rows.values[place].row
+        }
         return row?.version == version ? row : nil
     }
 
+    /// Drops the unused rows, if a sweep is due. Call it before each evaluation.
+    func sweep(now: Int64) {
+        contents.withLock { contents in
+            guard now - contents.sweptAt >= Self.sweepMilliseconds else { return }
+            contents.sweptAt = now
+            let unused = contents.rows.filter { now - $0.value.usedAt > Self.unusedMillisecondsMax }
+            for (key, value) in unused {
+                contents.rows[key] = nil
+                contents.bytes -= Self.overheadBytes(of: key) + value.row.json.count
+            }
+        }
+    }
+
+    private static func overheadBytes(of key: Key) -> Int {
+        rowOverheadBytes + key.node.bytes.count + key.id.bytes.count
+    }
+
     func store(_ row: Row, for key: Key) {
-        let overhead = Self.rowOverheadBytes + key.node.bytes.count + key.id.bytes.count
+        let overhead = Self.overheadBytes(of: key)
         // Dropped rows are returned, so that they are freed outside the lock.
         _ = contents.withLock { contents -> Contents? in
-            let replaced = contents.rows[key].map { overhead + $0.json.count } ?? 0
+            let replaced = contents.rows[key].map { overhead + $0.row.json.count } ?? 0
             let added = overhead + row.json.count - replaced
             guard contents.bytes + added <= bytesMax else {
                 contents.refusedBytes += row.json.count
                 let isDue = contents.refusedBytes > Self.refusalFactor * bytesMax
-                return isDue ? exchange(&contents, with: Contents()) : nil
+                let empty = Contents(sweptAt: contents.sweptAt)
+                return isDue ? exchange(&contents, with: empty) : nil
             }
-            contents.rows[key] = row
+            contents.rows[key] = (row, contents.sweptAt)
             contents.bytes += added
             return nil
         }

@@ -105,6 +105,7 @@ final class Evaluator {
             let bytesMax = MemoryBudget.process.limit(InstanceCache.ampleBytes, for: .cache)
             instances = (InstanceCache(bytesMax: bytesMax), generation)
         }
+        instances?.cache.sweep(now: loop.replica.clock.monotonic())
         return instances?.cache
     }
 
