@@ -8,8 +8,8 @@ import Synchronization
 /// A share may grow while the other shares are below both limits. So an amount that is larger than
 /// a limit is granted too, and a limit is exceeded by one share at most.
 ///
-/// Beyond its limits, a budget of bytes may borrow `IdleMemory`. Loans do not count against the
-/// limits, so a borrower takes no room from other addresses. Refusals are noted for `StallWatch`.
+/// Beyond its limits, a budget of bytes may borrow `IdleMemory`. Refusals are noted for
+/// `StallWatch`.
 package final class AddressBudget: Sendable {
     /// One holder's reservation, which returns to the budget when this object is released.
     package final class Share {
@@ -166,6 +166,13 @@ package final class AddressBudget: Sendable {
         return true
     }
 
+    /// The total limit less what is lent, since a loan cannot be called in when a flood begins.
+    /// Room remains beside an address that is at its limit.
+    private var unlentMax: Int {
+        guard borrowedMax > 0 else { return totalMax }
+        return totalMax - min(lender.lentBytes, max(0, totalMax - addressMax) / 2)
+    }
+
     private func grow(_ share: Share, by growth: Int, from source: Source) -> Bool {
         let (address, own) = (share.address, share.amount - share.borrowed)
         let divisor = source == .halfOfBudget ? 2 : 1
@@ -173,7 +180,7 @@ package final class AddressBudget: Sendable {
         let loan: Int? = holdings.withLock { holdings in
             let others = (holdings.byAddress[address]?.amount ?? 0) - own
             let fitsAddress = others < addressMax / divisor
-            if source != .loan, fitsAddress, holdings.all.amount - own < totalMax / divisor {
+            if source != .loan, fitsAddress, holdings.all.amount - own < unlentMax / divisor {
                 holdings.byAddress[address, default: Account()].amount += growth
                 holdings.all.amount += growth
                 return 0
@@ -197,6 +204,7 @@ package final class AddressBudget: Sendable {
     }
 
     private func release(_ amount: Int, borrowed: Int, for address: String) {
+        if borrowed > 0 { lender.repay(borrowed) }
         holdings.withLock { holdings in
             holdings.borrowed -= borrowed
             holdings.all.amount -= amount - borrowed

@@ -12,6 +12,7 @@ package final class IdleMemory: Sendable {
     private let measure: @Sendable () -> Int?
     /// The last measurement plus the loans since, and when to measure again.
     private let usage = Mutex((bytes: 0, until: NIODeadline.distantPast))
+    private let lent = Atomic(0)
 
     /// - Parameter measure: returns the bytes in use. While it returns nil, nothing is lent.
     package init(of bytes: Int, measure: @escaping @Sendable () -> Int?) {
@@ -19,6 +20,11 @@ package final class IdleMemory: Sendable {
         usedBytesMax = (bytes - ListenerLimits.programBytes) / 2
         self.measure = measure
     }
+
+    /// The loans of all budgets that are not repaid yet.
+    var lentBytes: Int { lent.load(ordering: .relaxed) }
+
+    func repay(_ bytes: Int) { lent.subtract(bytes, ordering: .relaxed) }
 
     /// - Parameter isModest: whether the loan may use the margin that larger loans leave.
     func lend(_ bytes: Int, isModest: Bool, now: NIODeadline = .now()) -> Bool {
@@ -30,6 +36,7 @@ package final class IdleMemory: Sendable {
             }
             guard usage.bytes + bytes <= usedBytesMax + margin else { return false }
             usage.bytes += bytes
+            lent.add(bytes, ordering: .relaxed)
             return true
         }
     }

@@ -51,7 +51,7 @@ enum ListenerLimits {
     static let uncountedReadBytesMax = 256 << 10
 
     /// The memory for the program's code and the kernel's tables, which is never idle.
-    static let programBytes = 32 << 20
+    static let programBytes = 48 << 20
     /// How long a measurement of the process's memory is used.
     static let measureMilliseconds: Int64 = 20
     /// Larger holders leave a margin of the loans to those of up to `modestBytesMax`.

@@ -47,8 +47,20 @@ struct BudgetPressureTests {
         #expect(!holder.holds(1, from: .loan) && holder.holds(1))
     }
 
+    @Test func `a loan shrinks the other budgets until it is repaid`() throws {
+        let lender = IdleMemory(of: 128 << 20) { 0 }
+        let budgets = (0..<2).map { _ in
+            AddressBudget(totalMax: 8, addressMax: 4, borrowedMax: 99, from: lender)
+        }
+        let borrower = try Holder(budgets[0])
+        let others = try [1, 2, 3].map { try Holder(budgets[1], host: $0) }
+        #expect(borrower.holds(50, from: .loan))
+        #expect(others.map { $0.holds(3, from: .budget) } == [true, true, false])
+        #expect(borrower.holds(0) && others[2].holds(3, from: .budget))
+    }
+
     @Test func `loans count until the next measurement`() {
-        let (lender, now) = (IdleMemory(of: 128 << 20) { 40 << 20 }, NIODeadline.now())
+        let (lender, now) = (IdleMemory(of: 128 << 20) { 32 << 20 }, NIODeadline.now())
         let grants = [false, false, true].map { lender.lend(5 << 20, isModest: $0, now: now) }
         #expect(grants == [true, false, true])
         #expect(lender.lend(5 << 20, isModest: false, now: now + .seconds(1)))
