@@ -184,7 +184,8 @@ private final class FaultyDisk: LogDisk {
         }
         #expect(try FileSystem.status(dataPath).size == size)
         let read = try reopen().entries(from: LogIndex(39), to: LogIndex(71), bytesMax: .max)
-        #expect(read == entries(39...70, bytes: 50_000))
+        let written = entries(1...40, bytes: 50_000).suffix(2) + entries(41...70, bytes: 50_000)
+        #expect(read.elementsEqual(written))
     }
 
     @Test func `only a write that drops entries may take the room that is kept free`() throws {
