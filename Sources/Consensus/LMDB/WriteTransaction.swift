@@ -20,6 +20,9 @@ public struct WriteTransaction: ~Copyable {
     private var drafts: [JournalDraft]
     /// The write to the buffer; nil if the transaction writes to the file.
     private let buffered: BufferedWrite?
+    package private(set) var hasSavepoint = false
+    /// The rows of a file before each write since the savepoint. A buffer needs no such copies.
+    private var replacedRows: [(table: Table, key: [UInt8], value: [UInt8]?)] = []
 
     /// Waits until no other write transaction is open.
     public init(_ environment: Environment) throws(LMDBError) {
@@ -74,6 +77,7 @@ public struct WriteTransaction: ~Copyable {
     ) throws(LMDBError) {
         try note(key, in: table)
         if let buffered { return try buffered.put(key, value, in: table) }
+        try keepForRollback(key, in: table)
         try putInFile(key, value, in: table, append: append)
     }
 
@@ -164,6 +168,7 @@ public struct WriteTransaction: ~Copyable {
     public mutating func delete(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
         try note(key, in: table)
         if let buffered { return try buffered.delete(key, in: table) }
+        try keepForRollback(key, in: table)
         return try deleteInFile(key, in: table)
     }
 
@@ -183,6 +188,7 @@ public struct WriteTransaction: ~Copyable {
 
     /// Removes every record of `table`; the table stays.
     public mutating func removeAll(in table: Table) throws(LMDBError) {
+        precondition(!hasSavepoint, "emptying a table cannot be rolled back")
         for place in drafts.indices { drafts[place].overflow() }
         if let buffered { return try buffered.removeAll(in: table) }
         try check(unsafe mdb_drop(handle, table.handle, 0), .drop)
@@ -211,6 +217,45 @@ public struct WriteTransaction: ~Copyable {
     private func checkPut(_ code: Int32, _ key: RawSpan) throws(LMDBError) {
         if code == MDB_BAD_VALSIZE { throw .badKeySize(bytes: key.byteCount) }
         try checkWrite(code, .put)
+    }
+}
+
+// MARK: - Savepoints
+
+extension WriteTransaction {
+    /// Marks a point to which `put(_:_:in:append:)` and `delete` can be rolled back.
+    package mutating func beginSavepoint() {
+        precondition(!hasSavepoint, "a transaction has one savepoint at a time")
+        hasSavepoint = true
+        buffered?.beginSavepoint()
+    }
+
+    /// Keeps the changes since the savepoint.
+    package mutating func releaseSavepoint() {
+        precondition(hasSavepoint, "a savepoint ends once")
+        (hasSavepoint, replacedRows) = (false, [])
+        buffered?.releaseSavepoint()
+    }
+
+    package mutating func rollBackToSavepoint() throws(LMDBError) {
+        precondition(hasSavepoint, "a savepoint ends once")
+        hasSavepoint = false
+        buffered?.rollBackToSavepoint()
+        while let (table, key, value) = replacedRows.popLast() {
+            if let value {
+                try put(key.rawSpan, value.rawSpan, in: table)
+            } else {
+                try delete(key.rawSpan, in: table)
+            }
+        }
+    }
+
+    @inline(never)
+    private mutating func keepForRollback(_ key: RawSpan, in table: Table) throws(LMDBError) {
+        guard hasSavepoint else { return }
+        var old: [UInt8]?
+        if let value = try get(key, in: table) { old = value.copiedBytes() }
+        replacedRows.append((table, key.copiedBytes(), old))
     }
 }
 

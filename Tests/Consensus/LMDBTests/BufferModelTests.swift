@@ -106,9 +106,11 @@ private final class BufferTrial {
         var writing = try WriteTransaction(checkpointer.environment)
         var changed = rows
         let deletesInTen = number(0..<9)
+        var saved: Rows?
         for _ in 0..<number(1..<max(3, keyCount / 6)) {
+            if number(0..<6) == 0 { try toggleSavepoint(&writing, rows: &changed, saved: &saved) }
             let (place, key) = (number(0..<5) / 4, key())
-            if number(0..<20 * keyCount) == 0 {
+            if saved == nil, number(0..<10 * keyCount) == 0 {
                 try writing.removeAll(in: tables[place])
                 changed[place] = [:]
             } else if number(0..<10) < deletesInTen {
@@ -125,10 +127,25 @@ private final class BufferTrial {
                 changed[place][key] = value
             }
         }
+        if saved != nil { try toggleSavepoint(&writing, rows: &changed, saved: &saved) }
         if number(0..<12) == 0 { try compare(writing.reader, with: changed, "a writer") }
         guard number(0..<8) > 0 else { return writing.abort() }
         try writing.commit()
         rows = changed
+    }
+
+    private func toggleSavepoint(
+        _ writing: inout WriteTransaction,
+        rows: inout Rows,
+        saved: inout Rows?
+    ) throws {
+        guard let before = saved.take() else {
+            saved = rows
+            return writing.beginSavepoint()
+        }
+        guard number(0..<3) == 0 else { return writing.releaseSavepoint() }
+        try writing.rollBackToSavepoint()
+        rows = before
     }
 
     private func beginCheckpoint() throws {

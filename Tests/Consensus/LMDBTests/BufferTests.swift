@@ -138,7 +138,28 @@ import Testing
         #expect(try file.reader.statistics(of: table).entries == 1)
     }
 
-    @Test func `a transaction that outgrows the memory goes on in files`() throws {
+    @Test func `a rollback writes no row back, and savepoints reuse their nodes`() throws {
+        let (checkpointer, table) = try open(options: BufferOptions())
+        let environment = checkpointer.environment
+        try Self.set(0..<2_000, to: [UInt8](repeating: 7, count: 1_000), in: table, of: environment)
+        _ = try checkpointer.mergeAll(bytesPerStep: 1 << 20)
+        var writing = try WriteTransaction(environment)
+        #expect(environment.isWritingToBuffer)
+        for key in (0..<1_000).map(Self.key) {
+            writing.beginSavepoint()
+            try writing.delete(key.rawSpan, in: table)
+            writing.releaseSavepoint()
+        }
+        writing.beginSavepoint()
+        for key in (1_000..<2_000).map(Self.key) { try writing.delete(key.rawSpan, in: table) }
+        try writing.rollBackToSavepoint()
+        try writing.commit()
+        let size = environment.bufferUse.active
+        #expect(size.rowCount == 1_000 && size.writtenBytes == 0 && size.memoryBytes < 200_000)
+        #expect(!environment.isWritingToBuffer)
+    }
+
+    @Test func `a transaction or a list that outgrows the memory goes on in files`() throws {
         let fileCount = Atomic<Int>(0)
         var options = BufferOptions()
         options.openOverflowFile = { [path = "\(directory.path)/copy.mdb"] byteCount in
@@ -153,7 +174,11 @@ import Testing
         let (checkpointer, table) = try open(options: options)
         let value = [UInt8](repeating: 7, count: 1_000)
         try Self.set(0..<6_000, to: value, in: table, of: checkpointer.environment)
+        #expect(fileCount.exchange(0, ordering: .relaxed) > 2)
+        let list = SpillList(beside: checkpointer.environment)
+        for number in 0..<6_000 { try list.append(Self.key(number) + value) }
         #expect(fileCount.load(ordering: .relaxed) > 2)
+        #expect(list.elementsEqual((0..<6_000).map { Self.key($0) + value }))
         _ = try checkpointer.mergeAll(bytesPerStep: 1 << 20)
         let file = try ReadTransaction(checkpointer.file)
         let last = Self.key(5_999)

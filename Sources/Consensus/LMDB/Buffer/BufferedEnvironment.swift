@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// What an environment shows above the rows of its file.
 enum Overlay: Sendable {
     /// The commits of this process that a `Checkpointer` has not merged yet.
@@ -29,6 +31,9 @@ package struct BufferUse: Equatable, Sendable {
 
 extension Environment {
     var buffer: ChangeBuffer? { if case .buffer(let buffer) = overlay { buffer } else { nil } }
+
+    /// Whether a transaction is writing to the buffer at this moment.
+    package var isWritingToBuffer: Bool { buffer?.isWriting.load(ordering: .relaxed) ?? false }
 
     /// The sizes of the buffer's layers. Only a `Checkpointer`'s environment has a buffer.
     package var bufferUse: BufferUse {

@@ -10,6 +10,7 @@ final class BufferedWrite {
     private let before: Moment
     private let frozen: Layer
     private var draft: LayerDraft
+    private var savepoint: LayerDraft.Savepoint?
     /// The view of the file below the layers; nil once the transaction has ended.
     private var file: ReadTransaction?
     /// LMDB's handle of `file`.
@@ -60,6 +61,14 @@ final class BufferedWrite {
     }
 
     func removeAll(in table: Table) throws(LMDBError) { try draft.empty(table) }
+
+    func beginSavepoint() { savepoint = draft.beginSavepoint() }
+
+    func releaseSavepoint() { if let savepoint = savepoint.take() { draft.release(savepoint) } }
+
+    func rollBackToSavepoint() {
+        if let savepoint = savepoint.take() { draft.rollBack(to: savepoint) }
+    }
 
     private func isBelow(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
         guard !draft.layer.emptied.contains(table) else { return false }

@@ -45,14 +45,16 @@ struct Layers {
 /// One writer at a time makes the next `Moment`, under the write lock. Readers take the newest one.
 /// Nodes that a commit has replaced are used again when no reader holds an earlier moment.
 ///
-/// `@unchecked Sendable`: `newest` has its own lock, and all other mutable state is used only under
-/// `writeLock`.
+/// `@unchecked Sendable`: `newest` has its own lock, `isWriting` is atomic, and all other mutable
+/// state is used only under `writeLock`.
 @safe
 final class ChangeBuffer: @unchecked Sendable {
     private let newest: Mutex<Moment>
     /// The lock is held for a whole transaction, so a `Mutex` with its closure cannot be used.
     private let writeLock: UnsafeMutablePointer<pthread_mutex_t>
-    private let options: BufferOptions
+    let options: BufferOptions
+    /// Whether a write transaction is open.
+    let isWriting = Atomic(false)
     /// Earlier moments of the active layer, oldest first. `retiredCount` is the number of nodes in
     /// `retired` that can be reused once no reader holds that moment or an older one.
     private var earlier: [(moment: Moment, retiredCount: Int)] = []
@@ -86,12 +88,9 @@ final class ChangeBuffer: @unchecked Sendable {
         unsafe pthread_mutex_lock(writeLock)
         do throws(LMDBError) {
             let before = moment
-            return BufferedWrite(
-                to: self,
-                after: before,
-                draft: makeDraft(before),
-                file: try read(file)
-            )
+            let reading = try read(file)
+            isWriting.store(true, ordering: .relaxed)
+            return BufferedWrite(to: self, after: before, draft: makeDraft(before), file: reading)
         } catch {
             unsafe pthread_mutex_unlock(writeLock)
             throw error
@@ -114,6 +113,7 @@ final class ChangeBuffer: @unchecked Sendable {
     func end(_ file: consuming ReadTransaction?) {
         file?.reset()
         fileReading = file
+        isWriting.store(false, ordering: .relaxed)
         unsafe pthread_mutex_unlock(writeLock)
     }
 

@@ -64,10 +64,13 @@ struct LayerDraft {
     private(set) var owned: OwnedLayer
     /// Nodes of earlier versions that this one does not have.
     var retired: [RowNode] = []
+    /// The number that the draft began with. Each savepoint gives it a new one.
+    private let firstTransaction: UInt32
 
     init(_ before: OwnedLayer) {
         owned = before
         owned.layer.transaction = before.arena.beginTransaction()
+        firstTransaction = owned.layer.transaction
         // If a dropped draft left rows in the arena, the index may point to them: distrust it.
         if before.arena.byteCount != before.size.memoryBytes {
             owned.layer.firstIndexed = transaction
@@ -142,6 +145,44 @@ struct LayerDraft {
             }
             cursor.advance()
         }
+    }
+
+    // MARK: Savepoints
+
+    struct Savepoint {
+        fileprivate let owned: OwnedLayer
+        fileprivate let retiredCount: Int
+    }
+
+    /// Continues under a new transaction number. Later changes then copy the draft's earlier nodes
+    /// like those of a commit, so the savepoint needs no copy of any row.
+    mutating func beginSavepoint() -> Savepoint {
+        defer { owned.layer.transaction = owned.arena.beginTransaction() }
+        return Savepoint(owned: owned, retiredCount: retired.count)
+    }
+
+    /// Keeps the changes, and frees the nodes that only the savepoint could reach.
+    mutating func release(_ savepoint: Savepoint) {
+        let first = firstTransaction
+        var end = savepoint.retiredCount
+        for place in end..<retired.count where retired[place].transaction < first {
+            retired.swapAt(place, end)
+            end += 1
+        }
+        owned.arena.reuse(retired[end...])
+        retired.removeSubrange(end...)
+    }
+
+    mutating func rollBack(to savepoint: Savepoint) {
+        // Every change begins by copying the top node.
+        let hasChanged = layer.top?.transaction == transaction
+        owned = savepoint.owned
+        guard hasChanged else { return }
+        retired.removeSubrange(savepoint.retiredCount...)
+        owned.size.memoryBytes = owned.arena.byteCount
+        // The index may point to rows that were rolled back.
+        owned.layer.transaction = owned.arena.beginTransaction()
+        owned.layer.firstIndexed = transaction
     }
 
     // MARK: The tree

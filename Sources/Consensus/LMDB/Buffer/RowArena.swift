@@ -26,7 +26,9 @@ final class RowArena: @unchecked Sendable {
 
     /// - Parameter rowCount: the expected number of rows, which sizes the index.
     init(_ options: BufferOptions, rowCount: Int) throws(LMDBError) {
-        let wanted = max(2 * rowCount, min(options.memoryBytes / 4_096, 1 << 16))
+        // The index is always in memory, so it does not grow with rows that overflow into files.
+        let forRows = min(2 * rowCount, options.memoryBytes / 32)
+        let wanted = max(forRows, min(options.memoryBytes / 4_096, 1 << 16))
         let words = min(max(wanted, Self.indexWords.lowerBound), Self.indexWords.upperBound)
         let memory = try unsafe Self.map(byteCount: 8 * words, flags: MAP_PRIVATE | MAP_ANONYMOUS)
         unsafe Self.adviseHugePages(for: memory)
