@@ -212,7 +212,7 @@ package final class Engine: Sendable {
     private func waitUntilReplayed() async throws {
         let reports = Task { await reportReplay() }
         defer { reports.cancel() }
-        var replay = ReplayWatch(applied: sharedStatus.current.applied, at: HostClock.monotonic())
+        var replay = ReplayWatch(replayProgress, at: HostClock.monotonic())
         while true {
             let status = sharedStatus.current
             if status.isAlone {
@@ -220,21 +220,32 @@ package final class Engine: Sendable {
             } else if status.applied >= knownCommit || status.divergence != nil {
                 return
             }
-            if replay.isStuck(applied: sharedStatus.current.applied, at: HostClock.monotonic()) {
+            if replay.isStuck(replayProgress, at: HostClock.monotonic()) {
                 throw StartupError.notReady(seconds: RuntimeLimits.startSeconds)
             }
             try await Task.sleep(for: .milliseconds(2))
         }
     }
 
+    private var replayProgress: ReplayWatch.Progress {
+        let state = currentState.environment
+        return ReplayWatch.Progress(
+            applied: sharedStatus.current.applied,
+            isApplying: state.isWritingToBuffer,
+            mergeCommit: state.bufferUse.frozen == nil
+                ? nil : try? state.information().lastTransaction
+        )
+    }
+
     /// Logs the replay's progress until it is cancelled.
     private func reportReplay() async {
         let pause = Duration.milliseconds(RuntimeLimits.startReportMilliseconds)
-        var reported = sharedStatus.current.applied
+        var reported = replayProgress
         while (try? await Task.sleep(for: pause)) != nil {
             let status = sharedStatus.current
-            guard status.applied > reported else { continue }
-            reported = status.applied
+            let progress = replayProgress
+            guard progress.isBeyond(reported) else { continue }
+            reported = progress
             LongStart.report(
                 "applying the log; clients are served after its last entry",
                 metadata: ["applied": "\(status.applied)", "last": "\(status.last)"],
