@@ -45,13 +45,13 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "HistoryStore": "Bytes ChangeRecords Fairness Invariants Platform Settings",
         "LogCommands": "Bytes ConsulACL Crypto IPAddresses",
         "StateMachine": """
-        Bytes ChangeRecords ConsulACL Crypto Fairness IPAddresses Invariants LMDB LogCommands
-        TextFormats
+        Bytes ChangeRecords ConsulACL Crypto Fairness HeapModule IPAddresses Invariants LMDB
+        LogCommands TextFormats
         """,
         "Watches": "Bytes LogCommands",
         "ChangeRecordsTests": "SeededRandom", "ConsulACLTests": "ConsulProtocol SeededRandom",
         "HistoryStoreTests": "LogCommands SeededRandom", "LogCommandsTests": "",
-        "StateMachineTests": "SeededRandom", "WatchesTests": "",
+        "StateMachineTests": "CMalloc SeededRandom", "WatchesTests": "",
     ],
     "Network": [
         "HTTP": "ByteStreams Bytes TextFormats",
@@ -356,6 +356,8 @@ let cTargets: [Target] = [
     wrapper("CCrashes", in: "Programs", of: "pthread_create"),
     // Replaces libc's file calls in the test process, to record what would reach the disk.
     .target(name: "DiskRecorder", path: "Tests/Consensus/DiskRecorder"),
+    // The size of the heap, which Swift's Glibc does not declare.
+    .systemLibrary(name: "CMalloc", path: "Tests/State/CMalloc"),
 ]
 
 /// The scripts build and release exactly these versions. For plain SwiftPM each begins a range,

@@ -48,10 +48,10 @@ def test_mapped_memory_is_given_back_above_its_limit(launch):
 
 
 @contextlib.contextmanager
-def group_or_skip(mebibytes):
+def group_or_skip(mebibytes, name="test"):
     with contextlib.ExitStack() as stack:
         try:
-            group = stack.enter_context(memory_groups.memory_group("test", mebibytes))
+            group = stack.enter_context(memory_groups.memory_group(name, mebibytes))
         except OSError as error:
             pytest.skip(f"no memory control group can be made here: {error}")
         yield group

@@ -235,7 +235,7 @@ package final class Applier {
     private func wakeLoops(_ results: some Collection<AppliedBatch>, _ origins: [EntryOrigin]) {
         let concernsAll = results.contains { result in
             result.endsSessions || result.hasRestore || result.protection != nil
-                || result.records.count > limits.quietBatchBytesMax
+                || result.records.count > limits.quietBatchBytesMax || result.changes.isLarge
         }
         // The values that a transaction has read stay in memory until every loop has taken them.
         func hasValues(_ entry: AppliedEntry) -> Bool {
@@ -285,7 +285,7 @@ package final class Applier {
         startsLeases: Bool
     ) throws(ReplicaError) -> ApplyReport {
         var report = ApplyReport(applied: applied)
-        var leaseChanges: [Change] = []
+        var concernsLeases = false
         var (concernsMembers, concernsTokens) = (false, startsLeases)
         var concernsAutopilot = startsLeases
         for result in results {
@@ -296,7 +296,7 @@ package final class Applier {
                 case .member: concernsMembers = true
                 case .token: concernsTokens = true
                 case .object(.autopilot): concernsAutopilot = true
-                default: if change.concernsLeases { leaseChanges.append(change) }
+                default: if change.concernsLeases { concernsLeases = true }
                 }
             }
         }
@@ -305,7 +305,7 @@ package final class Applier {
             "digests are of applied entries"
         )
         if report.digestSince != nil { report.level = machine.summary.level }
-        guard concernsTokens || concernsMembers || concernsAutopilot || !leaseChanges.isEmpty else {
+        guard concernsTokens || concernsMembers || concernsAutopilot || concernsLeases else {
             return report
         }
         try read { view throws(StateError) in
@@ -319,7 +319,8 @@ package final class Applier {
             }
             // This reads the leases after the batch. Replaying its changes could end a live lease.
             if startsLeases { return report.leasesAll = try LeaseLoader.all(view) }
-            for change in leaseChanges { try LeaseLoader.collect(change, view, &report.leases) }
+            guard concernsLeases else { return }
+            try LeaseLoader.collect(results.lazy.flatMap(\.changes), view, into: &report)
         }
         return report
     }
@@ -333,6 +334,11 @@ package final class Applier {
             }
             if let wall = chores.znodesDueAt { report.due += try stalledRestore(view, wall: wall) }
             report.due += try LeaseLoader.deregistrations(chores.critical, view)
+            if let due = chores.tombstonesThrough {
+                let end = try view.endOfReapedPortion(through: due.rawValue)
+                report.due.append(LeaderCommands.reapTombstones(through: end))
+                if end < due.rawValue { report.unreapedThrough = due }
+            }
         }
         return report
     }

@@ -63,6 +63,8 @@ package struct CleanupScan: Sendable {
     package var znodesDueAt: Int64?
     /// The checks that have been critical for so long that their services are to be deregistered.
     package var critical: [CheckKey] = []
+    /// The last entry whose tombstones have expired.
+    package var tombstonesThrough: LogIndex?
 }
 
 /// What the apply thread reports to `Consensus`.
@@ -76,6 +78,8 @@ package struct ApplyReport: Sendable {
     package var leasesAll: [LeaseChange]?
     /// Changed leases, in order.
     package var leases: [LeaseChange] = []
+    /// All leases that still run; set if more have ended than `leases` lists.
+    package var remainingLeases: Set<Lease>?
     /// When the next token expires, in milliseconds since 1970, or `.max` if none does. It is
     /// reported with `leasesAll`, and when tokens have changed.
     package var tokenExpiry: Int64?
@@ -88,6 +92,8 @@ package struct ApplyReport: Sendable {
     package var autopilot: [UInt8]?
     /// Commands to propose, found by a cleanup scan.
     package var due: [[UInt8]] = []
+    /// The scan's `tombstonesThrough`, if `due` reaps only a portion of those tombstones.
+    package var unreapedThrough: LogIndex?
     /// The quotas that the batch's writes exceeded, for `ApplySurroundings.exceeded`.
     package var quotaExcesses: [QuotaExcess] = []
     /// Digests of the state, ascending by index.

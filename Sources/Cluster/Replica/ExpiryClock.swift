@@ -72,6 +72,11 @@ package struct ExpiryClock<Lease: Hashable> {
         removeStale()
     }
 
+    mutating func stopAll(except remaining: Set<Lease>) {
+        timers = timers.filter { remaining.contains($0.key) }
+        removeStale()
+    }
+
     package mutating func removeAll() {
         self = ExpiryClock()
     }

@@ -76,6 +76,11 @@ struct LeaderTasks {
             for change in all { update(change, now: now) }
         }
         for change in report.leases { update(change, now: now) }
+        if let remaining = report.remainingLeases {
+            leases.stopAll(except: remaining)
+            ending.formIntersection(remaining)
+        }
+        if let index = report.unreapedThrough { reaper.resume(through: index, now: now) }
     }
 
     private mutating func update(_ change: LeaseChange, now: Int64) {
@@ -103,7 +108,7 @@ struct LeaderTasks {
             actions.append(.scan(CleanupScan(znodesDueAt: wall)))
         }
         if let index = reaper.due(now: now, applied: applied, limits: limits) {
-            actions.append(.propose([LeaderCommands.reapTombstones(through: index.rawValue)]))
+            actions.append(.scan(CleanupScan(tombstonesThrough: index)))
         }
         return actions
     }

@@ -10,18 +10,51 @@ enum LeaseLoader {
         try view.forEachZooKeeperSession { session in
             found.append(zooKeeper(session))
         }
-        for session in try view.consulSessions() {
+        try view.forEachConsulSession { session in
             if let change = consul(session.definition) { found.append(change) }
         }
-        for record in try view.allChecks() {
+        try view.forEachCheck { record in
             for change in check(record) { if case .started = change { found.append(change) } }
         }
         return found
     }
 
-    /// Adds the lease changes that follow from `change`.
-    /// - Parameter view: the state after the change.
+    /// Reports the lease changes that follow from a batch's changes. One entry can remove any
+    /// number of sessions and checks, so beyond a limit the report names the remaining leases.
+    /// - Parameter view: the state after the batch.
     static func collect(
+        _ changes: some Sequence<Change>,
+        _ view: borrowing StateView,
+        into report: inout ApplyReport
+    ) throws(StateError) {
+        var (bytes, hasOmitted) = (0, false)
+        for change in changes {
+            if bytes > ReplicaLimits.leaseReportBytes, try isGone(change, view) {
+                hasOmitted = true
+                continue
+            }
+            let count = report.leases.count
+            try collect(change, view, &report.leases)
+            if report.leases.count > count { bytes += change.heapBytes }
+        }
+        guard hasOmitted else { return }
+        var remaining: Set<Lease> = []
+        for case .started(let lease, _, _) in try all(view) { remaining.insert(lease) }
+        report.remainingLeases = remaining
+    }
+
+    /// Whether the change concerns a Consul session or a check that no longer exists.
+    private static func isGone(_ change: Change, _ view: borrowing StateView) throws(StateError)
+        -> Bool
+    {
+        switch change {
+        case .consulSession(let id, _): try view.consulSession(id) == nil
+        case .check(let node, _, let id, _): try view.check(node: node, id: id) == nil
+        default: false
+        }
+    }
+
+    private static func collect(
         _ change: Change,
         _ view: borrowing StateView,
         _ found: inout [LeaseChange]

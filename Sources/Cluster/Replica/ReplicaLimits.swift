@@ -50,6 +50,10 @@ package struct ReplicaLimits: Sendable {
     /// deleted. Consul's TombstoneTTL and TombstoneTTLGranularity.
     package var tombstoneMilliseconds: Int64 = 15 * 60_000
     package var tombstoneGranularityMilliseconds: Int64 = 30_000
+    /// The pause between two entries that each reap a portion of the expired tombstones.
+    static let reapingPauseMilliseconds: Int64 = 100
+    /// The changes of a batch for which ended leases are reported one by one.
+    static let leaseReportBytes = 1 << 20
     /// Whether the leader raises the cluster's level by itself.
     package var raisesLevel = true
     /// How often an event loop hands over its heartbeats.

@@ -10,8 +10,16 @@ package struct TombstoneReaper: Sendable {
 
     private var marks: [Mark] = []
     private var nextCheck: Int64 = 0
+    /// When to reap the next portion of the tombstones up to an index.
+    private var rest: Mark?
 
     package init() {}
+
+    /// Makes the index due again shortly, since only a portion of its tombstones was reaped.
+    mutating func resume(through index: LogIndex, now: Int64) {
+        let time = now + ReplicaLimits.reapingPauseMilliseconds
+        rest = Mark(time: time, index: max(index, rest?.index ?? index))
+    }
 
     /// - Returns: the index up to which tombstones have expired; nil if there is none, or the last
     ///   check was less than `tombstoneGranularityMilliseconds` ago.
@@ -20,6 +28,7 @@ package struct TombstoneReaper: Sendable {
         applied: LogIndex,
         limits: ReplicaLimits
     ) -> LogIndex? {
+        if let time = rest?.time, now >= time { return rest.take()?.index }
         guard now >= nextCheck else { return nil }
         nextCheck = now + limits.tombstoneGranularityMilliseconds
         if marks.last?.index != applied { marks.append(Mark(time: now, index: applied)) }

@@ -6,11 +6,6 @@ struct CommonPrefixes {
     /// The common prefix for each kind. A kind is absent if nothing of that kind changed.
     private var prefixes: [ChangeKind: [UInt8]] = [:]
 
-    /// Records that any name of these kinds may have changed.
-    init(allOf kinds: [ChangeKind]) {
-        for kind in kinds { prefixes[kind] = [] }
-    }
-
     /// - Parameter start: the offset of a record's first item.
     init(ofItems bytes: [UInt8], from start: Int) throws(BytesError) {
         var reader = SpanReader(bytes.rawSpan)

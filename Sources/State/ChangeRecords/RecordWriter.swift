@@ -12,6 +12,7 @@ public struct RecordWriter {
     private var entry: OpenEntry?
     /// Where the last item's content begins.
     private var itemStart = 0
+    private static let spareBytesMax = 256 << 10
 
     fileprivate struct OpenEntry {
         var start: Int
@@ -39,7 +40,11 @@ public struct RecordWriter {
     /// The records of the entries that have ended.
     public var records: [UInt8] {
         precondition(entry == nil, "an entry is open")
-        return writer.bytes
+        // Changes that were dropped or rolled back leave memory behind, which holders of the
+        // records would keep without counting it.
+        let bytes = writer.bytes
+        return bytes.capacity > 4 * bytes.count + Self.spareBytesMax
+            ? bytes.rawSpan.copiedBytes() : bytes
     }
 
     // MARK: - Entries
@@ -79,7 +84,10 @@ public struct RecordWriter {
 
     /// Marks the open entry as not kept, and as having possibly changed anything of these kinds.
     public mutating func loseAll(of kinds: [ChangeKind]) {
-        entry?.lost = CommonPrefixes(allOf: kinds)
+        guard let open = entry else { return }
+        var lost = open.lost ?? names(from: open.itemsStart)
+        for kind in kinds { lost.add(kind, name: RawSpan()) }
+        entry?.lost = lost
     }
 
     /// Completes the open entry's record. Does nothing if no entry is open.

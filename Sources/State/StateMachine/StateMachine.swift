@@ -16,7 +16,7 @@ public import LogCommands
 /// `Tokens/` Consul's ACLs; `Members/` member records; `Restoring/` a snapshot's way into a running
 /// cluster; `History/` change records; `Reading/` the view; `Inspection/` objects, differences and
 /// reference checks for inspection tools; `Objects/` stored objects. `Excerpts/` cuts a folder or
-/// subtree out of a state.
+/// subtree out of a state. `Portions/` keeps an entry's memory independent of the state.
 public enum StateError: Error, Equatable, Sendable {
     /// LMDB failed. The batch is not applied and can be retried.
     case storage(LMDBError)

@@ -41,17 +41,24 @@ import VirtualReplica
             try applier.perform(.chores(CleanupScan(critical: checks)))?.due ?? []
         }
 
+        func report(applying payloads: [[UInt8]]) throws -> ApplyReport {
+            let entries = payloads.map { payload in
+                index += 1
+                return Entry(index: LogIndex(index), term: Term(1), payload: payload)
+            }
+            return try #require(try applier.perform(.apply(CommittedBatch(entries: entries))))
+        }
+
+        func report(of scan: CleanupScan) throws -> ApplyReport {
+            try #require(try applier.perform(.chores(scan)))
+        }
+
         /// The changes to leases of this kind when these are applied in one batch.
         func leases(
             _ payloads: [UInt8]...,
             of lease: Lease = LeaseLoaderTests.lease
         ) throws -> [LeaseChange] {
-            let entries = payloads.map { payload in
-                index += 1
-                return Entry(index: LogIndex(index), term: Term(1), payload: payload)
-            }
-            let report = try applier.perform(.apply(CommittedBatch(entries: entries)))
-            return (report?.leases ?? []).filter { change in
+            try report(applying: payloads).leases.filter { change in
                 switch change {
                 case .started(lease, _, _), .ended(lease): true
                 default: false
@@ -84,6 +91,46 @@ import VirtualReplica
         #expect(try node.leases(Self.check(ttl: 5_000)) == [begun])
         let gone = Deregister(node: "n1").encode(CommandHeader())
         #expect(try node.leases(gone) == [.ended(Self.lease)])
+    }
+
+    @Test func `the removal of many checks ends their leases without listing them all`() throws {
+        let node = try Node()
+        var tasks = LeaderTasks(limits: ReplicaLimits())
+        tasks.termStart = .zero
+        let checks = (0..<2_000).map { number in
+            let id = ByteString(String(repeating: "x", count: 2_000) + "\(number)")
+            return CheckDefinition(node: "", id: id, status: .passing, ttlMilliseconds: 5_000)
+        }
+        let crowd = Register(node: NodeDefinition(name: "n2"), checks: checks)
+        let registrations = [crowd.encode(CommandHeader()), Self.check(ttl: 5_000)]
+        tasks.update(try node.report(applying: registrations), now: 0)
+        #expect(tasks.leaseCount == 2_001)
+        let report = try node.report(applying: [Deregister(node: "n2").encode(CommandHeader())])
+        tasks.update(report, now: 0)
+        #expect(tasks.leaseCount == 1 && report.leases.count < 1_100)
+    }
+
+    @Test func `a new leader reaps the tombstones from before its election in portions`() throws {
+        let (node, limits) = (try Node(), ReplicaLimits())
+        let writes = (0..<1_200).map { number in
+            let key = ByteString(String(repeating: "x", count: 8_000) + "\(1_000 + number / 2)")
+            let operation = KeyOperation(verb: number.isMultiple(of: 2) ? .set : .delete, key: key)
+            return Command.key(operation).encode(CommandHeader())
+        }
+        let applied = try node.report(applying: writes).applied
+        var tasks = LeaderTasks(limits: limits)
+        tasks.termStart = applied
+        var proposed: [[UInt8]] = []
+        for now in [0] + (0..<20).map({ limits.tombstoneMilliseconds + 50 * $0 }) {
+            let actions = tasks.tick(now: now, wall: now, term: Term(1), applied: applied)
+            for case .scan(let scan) in actions where scan.tombstonesThrough != nil {
+                let report = try node.report(of: scan)
+                tasks.update(report, now: now)
+                _ = try node.report(applying: report.due)
+                proposed += report.due
+            }
+        }
+        #expect(proposed == [516, 1_032, 1_200].map(LeaderCommands.reapTombstones))
     }
 
     /// It inherited the time that was left of the old one.

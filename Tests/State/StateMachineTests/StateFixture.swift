@@ -65,7 +65,7 @@ final class StateFixture {
         let batch = try machine.apply([
             CommittedEntry(index: index, term: term, payload: payload, hasResponse: hasResponse)
         ])
-        changes = batch.changes
+        changes = Array(batch.changes)
         return batch.entries[0].outcome
     }
 

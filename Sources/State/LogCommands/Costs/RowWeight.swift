@@ -2,7 +2,7 @@ package import Bytes
 
 /// What it costs to read a row of the catalog, and to write it.
 package struct RowWeight {
-    private(set) var toRead = 0
+    package private(set) var toRead = 0
     private(set) var toWrite = 0
 
     init() {}

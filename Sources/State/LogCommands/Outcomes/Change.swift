@@ -66,6 +66,7 @@ public struct ZnodeChange: Equatable, Sendable {
     }
 
     public var path: ByteString { ByteString(Array(storage[pathRange])) }
+    public var pathBytes: Int { pathRange.count }
 
     /// Copies the path into `target`, reusing its capacity.
     public func copyPath(to target: inout ByteString) {

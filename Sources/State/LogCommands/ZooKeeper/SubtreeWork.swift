@@ -5,7 +5,7 @@ extension Command {
     public static let quotaUsageName: ByteString = "zookeeper_stats"
 
     /// Whether the command's own size limits the work of applying it. False for a multi: a failing
-    /// one restores the values that it removed, so a client can cause that work repeatedly.
+    /// one keeps the values that it began to remove, so a client can cause that work repeatedly.
     public static func isBounded(_ payload: RawSpan) -> Bool {
         guard let kind = CommandKind(of: payload), kind != .multi else { return false }
         return kind == .createZnode ? touchesOnlyWhatItNames(payload) : kind.isBounded

@@ -38,7 +38,7 @@ public struct AppliedBatch: Equatable, Sendable {
     public var protection: Protection?
     public var entries: [AppliedEntry]
     /// The changes of all entries, in log order.
-    public var changes: [Change]
+    public var changes: ChangeList
     /// Whether a change can end the session of a ZooKeeper connection.
     public var endsSessions: Bool
     /// The digests at each checkpoint within the batch and at its end.

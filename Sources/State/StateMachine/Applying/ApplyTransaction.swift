@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
+internal import Fairness
 import Invariants
 internal import LMDB
 internal import LogCommands
@@ -7,19 +8,20 @@ internal import LogCommands
 /// One LMDB write transaction, and the entry being applied in it.
 ///
 /// The rules are extensions of this type. They keep these invariants:
-/// - Single rows are written through `put` and `delete`, which feed the digest and the undo list.
+/// - Single rows are written through `put` and `delete`, which feed the digest.
 ///   The digest depends on the order of writes, so even reordering them needs a new cluster level.
 /// - A refused command is an `Outcome`, and its entry counts as applied. A thrown `StateError`
 ///   means that this node cannot apply the entry, and discards the whole batch.
 /// - The stored summary is written only by `finish`. Within a batch, `summary` is current and
 ///   `view.summary` is not.
 /// - The level and the indexes that clients see never go back.
+/// - An entry's memory does not grow with the state; see `PortionLimits`.
 struct ApplyTransaction: ~Copyable {
     var transaction: WriteTransaction
     let tables: StateTables
     var summary: StateSummary
     var caches: ApplyCaches
-    var changes: [Change] = []
+    var changes = ChangeList()
     var quotaExcesses: [QuotaExcess] = []
     /// Writes the batch's change records; nil if none are made.
     var recorder: ChangeRecorder?
@@ -27,8 +29,8 @@ struct ApplyTransaction: ~Copyable {
     var entry = EntryContext()
     /// Running hash of the records that the entry wrote, deleted or scrubbed.
     private var effect: UInt64 = 0
-    /// Undoes the writes of the current multi or transaction; nil outside of one.
-    private var undo: [UndoStep]?
+    /// See `Machine.meter`.
+    var meter: StepBudget?
     /// The highest level that this version applies.
     let levelMax: ClusterLevel
 
@@ -53,7 +55,11 @@ struct ApplyTransaction: ~Copyable {
     @inline(__always)
     var view: StateView {
         @_lifetime(borrow self)
-        get { StateView(transaction.reader, tables: tables) }
+        get {
+            var view = StateView(transaction.reader, tables: tables)
+            view.budget = meter
+            return view
+        }
     }
 
     /// Writes the summary and commits.
@@ -93,7 +99,7 @@ struct ApplyTransaction: ~Copyable {
             outcome = try dispatch(committed.payload.rawSpan)
             try endRecord()
         }
-        invariant(undo == nil, "an entry keeps its operations or rolls them back")
+        invariant(!transaction.hasSavepoint, "an entry keeps its operations or rolls them back")
         invariant(!outcome.isRefusal || changes.count == changeCount, "a refusal wakes no watch")
         invariant(summary.level >= level, "the level never falls")
         invariant(summary.restores.indexOffset >= indexOffset, "clients' indexes never go back")
@@ -134,7 +140,7 @@ struct ApplyTransaction: ~Copyable {
         in table: Table,
         append: Bool = false
     ) throws(StateError) {
-        if undo != nil { try remember(key, table) }
+        meter?.take(steps: ReadSteps.perRow)
         effect = XXH64.hash(value, seed: XXH64.hash(key, seed: effect))
         do throws(LMDBError) {
             try transaction.put(key, value, in: table, append: append)
@@ -145,7 +151,7 @@ struct ApplyTransaction: ~Copyable {
 
     @discardableResult
     mutating func delete(_ key: RawSpan, in table: Table) throws(StateError) -> Bool {
-        if undo != nil { try remember(key, table) }
+        meter?.take(steps: ReadSteps.perRow)
         effect = XXH64.hash(key, seed: ~effect)
         do throws(LMDBError) {
             return try transaction.delete(key, in: table)
@@ -155,10 +161,15 @@ struct ApplyTransaction: ~Copyable {
     }
 
     mutating func deleteAll(in table: Table) throws(StateError) {
-        invariant(undo == nil, "emptying a table cannot be rolled back")
         do throws(LMDBError) { try transaction.removeAll(in: table) } catch {
             throw .storage(error)
         }
+    }
+
+    /// Adds a change for the watches and blocking queries.
+    @inline(__always)
+    mutating func report(_ change: consuming Change) throws(StateError) {
+        try changes.append(change, beside: transaction.environment)
     }
 
     /// A reusable writer, to be returned with `giveBack`. Nested calls get a new one.
@@ -177,14 +188,7 @@ struct ApplyTransaction: ~Copyable {
 
     // MARK: - Rolling back
 
-    private struct UndoStep {
-        var table: Table
-        var key: [UInt8]
-        /// The value before the write, or nil if the key did not exist.
-        var value: [UInt8]?
-    }
-
-    /// What `rollBack` restores, since the state's write buffer has no nested transactions.
+    /// What `rollBack` restores in addition to the rows.
     struct Savepoint {
         fileprivate var summary: StateSummary
         fileprivate var changeCount: Int
@@ -193,15 +197,8 @@ struct ApplyTransaction: ~Copyable {
         fileprivate var catalog: CatalogChanges?
     }
 
-    private mutating func remember(_ key: RawSpan, _ table: Table) throws(StateError) {
-        var old: [UInt8]?
-        if let value = try view.get(key, in: table) { old = value.copiedBytes() }
-        undo?.append(UndoStep(table: table, key: key.copiedBytes(), value: old))
-    }
-
     mutating func beginOperations() -> Savepoint {
-        precondition(undo == nil, "operations within operations")
-        undo = []
+        transaction.beginSavepoint()
         return Savepoint(
             summary: summary,
             changeCount: changes.count,
@@ -211,13 +208,9 @@ struct ApplyTransaction: ~Copyable {
         )
     }
 
-    mutating func keepOperations() {
-        invariant(undo != nil, "operations end once")
-        undo = nil
-    }
+    mutating func keepOperations() { transaction.releaseSavepoint() }
 
     mutating func rollBack(to savepoint: Savepoint) throws(StateError) {
-        invariant(undo != nil, "operations end once")
         invariant(
             savepoint.summary.appliedIndex == summary.appliedIndex,
             "a rollback stays in its entry"
@@ -227,18 +220,10 @@ struct ApplyTransaction: ~Copyable {
             savepoint.summary.zooKeeperSessionCount == summary.zooKeeperSessionCount,
             "the cache of sessions needs no rollback"
         )
-        let steps = undo ?? []
-        undo = nil
-        for step in steps.reversed() {
-            if let value = step.value {
-                try put(step.key.rawSpan, value.rawSpan, in: step.table)
-            } else {
-                try delete(step.key.rawSpan, in: step.table)
-            }
-        }
+        do { try transaction.rollBackToSavepoint() } catch { throw .storage(error) }
         summary = savepoint.summary
         effect = savepoint.effect
-        changes.removeSubrange(savepoint.changeCount...)
+        changes.removeAll(from: savepoint.changeCount)
         if let records = savepoint.records { recorder?.writer.rollBack(to: records) }
         if let catalog = savepoint.catalog { recorder?.catalog = catalog }
         entry.znodes = ZnodeWork()

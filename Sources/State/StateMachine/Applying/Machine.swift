@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
+internal import Fairness
 import Invariants
 public import LMDB
 public import LogCommands
@@ -21,6 +22,8 @@ public final class Machine {
     public var recording: Recording?
     /// A transaction's results are not collected beyond this size. That never affects the state.
     public var resultBytesMax = TransactionOutcome.bytesMax
+    /// Counts the steps of the rules, for measuring their cost. It must not run out.
+    var meter: StepBudget?
     private var caches = ApplyCaches()
     private let levelMax: ClusterLevel
 
@@ -73,6 +76,7 @@ public final class Machine {
         // Leaves one reference to the caches, so that the batch changes them without copying.
         caches = .none
         batch.resultBytesMax = resultBytesMax
+        batch.meter = meter
         batch.recorder = recording.map { ChangeRecorder($0, entries: entries) }
         var applied: [AppliedEntry] = []
         applied.reserveCapacity(entries.count)

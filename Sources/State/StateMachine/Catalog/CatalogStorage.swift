@@ -37,9 +37,15 @@ extension ApplyTransaction {
         // Once is enough, since a service that the entry writes later updates its own index. Below
         // level 6 the repeated writes count in the digest.
         if entry.touchedNodes?.insert(node.lowercased).inserted == false { return }
-        for name in try view.serviceNames(node: node) {
+        let isIndexed = try view.isCatalogIndexed
+        let tag = isIndexed ? CatalogKey.nodeServiceName : CatalogKey.service
+        var rows = RowPortions(under: CatalogKey(tag, node), in: tables.catalog)
+        while let name = try isIndexed
+            ? rows.next(Tally.self, in: view)?.text
+            : rows.next(ServiceRecord.self, in: view)?.definition.name
+        {
             try touchService(name)
-            changes.append(.service(name: name, node: node))
+            try report(.service(name: name, node: node))
         }
     }
 }

@@ -24,8 +24,7 @@ extension ApplyTransaction {
         }
         try writeCheck(check)
         if check.status == .critical {
-            let dependent = try view.consulSessions(node: check.node, check: check.id)
-            for session in dependent { try endSession(session) }
+            try endSessions(under: CatalogKey(CatalogKey.check, check.node, check.id))
         }
         return nil
     }
@@ -76,7 +75,7 @@ extension ApplyTransaction {
         recorder?.catalog.touch(check: check)
         summary.indexes.checks = entry.index
         try touchNode(check.node)
-        changes.append(
+        try report(
             .check(
                 node: check.node,
                 service: check.serviceName,
@@ -99,7 +98,7 @@ extension ApplyTransaction {
             !name.equalsIgnoringCase(check.serviceName)
         else { return }
         try touchService(name)
-        changes.append(.service(name: name, node: check.node))
+        try report(.service(name: name, node: check.node))
     }
 
     private mutating func removeReference(_ check: CheckDefinition) throws(StateError) {
@@ -122,7 +121,7 @@ extension ApplyTransaction {
         try removeReference(check.definition)
         try touch(check.definition, isRemoved: true)
         try touchOwner(of: check.definition)
-        for session in try view.consulSessions(node: node, check: id) { try endSession(session) }
+        try endSessions(under: CatalogKey(CatalogKey.check, node, id))
     }
 
     mutating func apply(_ command: UpdateCheck) throws(StateError) -> ConsulOutcome {

@@ -34,7 +34,7 @@ extension ApplyTransaction {
             try put(byCheck.span, id, in: tables.leases)
         }
         summary.indexes.sessions = entry.index
-        changes.append(.consulSession(id: session.id, node: node.definition.name))
+        try report(.consulSession(id: session.id, node: node.definition.name))
         return .sessionCreated
     }
 
@@ -48,9 +48,21 @@ extension ApplyTransaction {
         (session.nodeChecks ?? []) + (session.serviceChecks ?? []).map(\.id)
     }
 
+    /// Ends the sessions that `leases` lists under a node or a check.
+    mutating func endSessions(
+        under prefix: borrowing CatalogKey,
+        where isEnded: (SessionDefinition) -> Bool = { _ in true }
+    ) throws(StateError) {
+        var listed = RowPortions(under: prefix, in: tables.leases)
+        while let id = try listed.next(in: view)?.value {
+            guard let session = try view.consulSession(ByteString(id)) else { continue }
+            if isEnded(session.definition) { try endSession(session) }
+        }
+    }
+
     /// Ends a session. Its keys are released or deleted, and cannot be locked during its
     /// lock-delay.
-    mutating func endSession(_ session: SessionRecord) throws(StateError) {
+    private mutating func endSession(_ session: SessionRecord) throws(StateError) {
         let definition = session.definition
         guard try view.consulSession(definition.id) != nil else { return }
         let key = CatalogKey(CatalogKey.session, definition.id)
@@ -61,24 +73,13 @@ extension ApplyTransaction {
             let byCheck = CatalogKey(CatalogKey.check, definition.node, check, definition.id)
             try delete(byCheck.span, in: tables.leases)
         }
-        for held in try heldKeys(definition.id) {
-            try releaseOrDelete(held, definition)
+        var held = RowPortions(withPrefix: definition.id.bytes + [0], in: tables.held)
+        while let key = try held.next(in: view)?.value {
+            try releaseOrDelete(ByteString(key), definition)
         }
         try deleteObjects(ownedBy: definition.id)
         summary.indexes.sessions = entry.index
-        changes.append(.consulSession(id: definition.id, node: definition.node))
-    }
-
-    private func heldKeys(_ session: ByteString) throws(StateError) -> [ByteString] {
-        var keys: [ByteString] = []
-        var prefix = KeyBuffer()
-        prefix.append(session.bytes.rawSpan)
-        prefix.append(0)
-        try view.scan(prefix.span, in: tables.held) { _, key throws(StateError) in
-            keys.append(ByteString(copying: key))
-            return true
-        }
-        return keys
+        try report(.consulSession(id: definition.id, node: definition.node))
     }
 
     private mutating func releaseOrDelete(

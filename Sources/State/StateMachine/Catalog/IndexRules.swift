@@ -7,9 +7,6 @@ internal import LogCommands
 /// backups cover them. Below that level nothing is written, and the digest equals that of versions
 /// without them.
 extension ApplyTransaction {
-    /// Rows held in memory at once while the indexes are built.
-    private static let rowsPerStep = 1_024
-
     /// Indexes the existing rows. From then on `reindex` keeps the indexes up to date.
     mutating func buildCatalogIndexes() throws(StateError) {
         invariant(summary.level < .three, "rows are counted once, on the way to level 3")
@@ -24,31 +21,10 @@ extension ApplyTransaction {
         _: Row.Type,
         tag: UInt8
     ) throws(StateError) {
-        var next: [UInt8]? = [tag]
-        while let start = next {
-            let step: (rows: [Row], next: [UInt8]?) = try rows(from: start, tag: tag)
-            for row in step.rows {
-                for entry in row.indexEntries { try add(entry) }
-            }
-            next = step.next
+        var rows = RowPortions(withPrefix: [tag], in: tables.catalog)
+        while let row = try rows.next(Row.self, in: view) {
+            for entry in row.indexEntries { try add(entry) }
         }
-    }
-
-    /// - Returns: some rows, and the key of the one after them.
-    private func rows<Row: IndexedRow>(
-        from start: [UInt8],
-        tag: UInt8
-    ) throws(StateError) -> (rows: [Row], next: [UInt8]?) {
-        let view = self.view
-        var rows: [Row] = []
-        var cursor = try view.cursor(in: tables.catalog)
-        var isPlaced = try view.seek(&cursor, atOrAfter: start.rawSpan)
-        while isPlaced, cursor.key[byte: 0] == tag {
-            if rows.count == Self.rowsPerStep { return (rows, cursor.key.copiedBytes()) }
-            rows.append(try StateView.decoded(cursor.value))
-            isPlaced = try view.next(&cursor)
-        }
-        return (rows, nil)
     }
 
     /// Writes the entries in which two versions of a row differ. A missing row is passed as nil.

@@ -38,7 +38,7 @@ extension ApplyTransaction {
         }
         summary.indexes.nodes = entry.index
         try touchNode(node.name)
-        changes.append(.node(node.name))
+        try report(.node(node.name))
         try touchServices(ofNode: node.name)
         return nil
     }
@@ -83,19 +83,28 @@ extension ApplyTransaction {
         try reindex(from: old, to: check)
     }
 
+    private mutating func removeServicesAndChecks(ofNode name: ByteString) throws(StateError) {
+        var services = RowPortions(under: CatalogKey(CatalogKey.service, name), in: tables.catalog)
+        var serviceChecks = try CheckPortions(node: name, in: view)
+        while let service = try services.next(ServiceRecord.self, in: view) {
+            try remove(service, node: name, checks: &serviceChecks)
+        }
+        // No service is left to touch, and each search for one would pass all their deletion marks.
+        let touchesOnce = entry.touchedNodes != nil
+        if !touchesOnce { entry.touchedNodes = [] }
+        var checks = RowPortions(under: CatalogKey(CatalogKey.check, name), in: tables.catalog)
+        while let check = try checks.next(CheckRecord.self, in: view) {
+            try removeCheck(node: name, id: check.definition.id)
+        }
+        if !touchesOnce { entry.touchedNodes = nil }
+    }
+
     /// Removes a node with its services, checks and sessions.
     mutating func removeNode(_ name: ByteString) throws(StateError) {
         guard let node = try view.node(name) else { return }
         recorder?.catalog.touch(node: name, was: node)
-        let services = try view.services(node: name)
-        let checks = try view.checks(node: name, services: services.map(\.definition.id))
-        for service in services {
-            try remove(service, node: name, checks: checks.of(service: service.definition.id))
-        }
-        for check in try view.checks(node: name) {
-            try removeCheck(node: name, id: check.definition.id)
-        }
-        for session in try view.consulSessions(node: name) { try endSession(session) }
+        try removeServicesAndChecks(ofNode: name)
+        try endSessions(under: CatalogKey(CatalogKey.node, name))
         let key = CatalogKey(CatalogKey.node, name)
         try delete(key.span, in: tables.catalog)
         try reindex(from: node, to: nil)
@@ -107,6 +116,6 @@ extension ApplyTransaction {
         try delete(index.span, in: tables.catalog)
         summary.indexes.nodes = entry.index
         summary.indexes.nodeExtinction = entry.index
-        changes.append(.node(node.definition.name))
+        try report(.node(node.definition.name))
     }
 }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LMDB
 internal import LogCommands
 
 /// Rules for services (Consul's ensureServiceTxn, deleteServiceTxn).
@@ -30,24 +31,27 @@ extension ApplyTransaction {
         summary.indexes.services = entry.index
         try touchService(service.name)
         try touchNode(name)
-        changes.append(.service(name: service.name, node: name))
+        try report(.service(name: service.name, node: name))
         return nil
     }
 
     /// Removes a service and its checks.
     mutating func removeService(node: ByteString, id: ByteString) throws(StateError) {
         guard let service = try view.service(node: node, id: id) else { return }
-        try remove(service, node: node, checks: try view.checks(of: service))
+        var checks = try CheckPortions(node: node, services: [id], in: view)
+        try remove(service, node: node, checks: &checks)
     }
 
-    /// - Parameter checks: all checks of the service.
     mutating func remove(
         _ service: ServiceRecord,
         node: ByteString,
-        checks: [CheckRecord]
+        checks: inout CheckPortions
     ) throws(StateError) {
         recorder?.catalog.touch(instance: service.definition.id, node: node, was: service)
-        for check in checks { try removeCheck(node: node, id: check.definition.id) }
+        checks.begin(service: service.definition.id, in: tables)
+        while let check = try checks.next(in: view) {
+            try removeCheck(node: node, id: check.definition.id)
+        }
         let key = CatalogKey(CatalogKey.service, node, service.definition.id)
         try delete(key.span, in: tables.catalog)
         try reindex(from: service, to: nil)
@@ -67,13 +71,28 @@ extension ApplyTransaction {
             service.definition.id
         )
         try delete(instance.span, in: tables.catalog)
-        if try view.hasInstances(of: name) {
+        if try view.hasInstances(of: name, besides: instance) {
             try touchService(name)
         } else {
             let index = CatalogKey(CatalogKey.serviceIndex, name)
             try delete(index.span, in: tables.catalog)
             summary.indexes.serviceExtinction = entry.index
         }
-        changes.append(.service(name: name, node: service.node))
+        try report(.service(name: name, node: service.node))
+    }
+}
+
+extension StateView {
+    /// Looks behind the removed instance first. A node's instances are removed in order, so a
+    /// search from the beginning would pass the deletion marks of all earlier ones each time.
+    fileprivate func hasInstances(of name: ByteString, besides removed: borrowing CatalogKey)
+        throws(StateError) -> Bool
+    {
+        let prefix = CatalogKey(CatalogKey.serviceName, name)
+        var cursor = try cursor(in: tables.catalog, prefixBytes: prefix.span.byteCount)
+        if try seek(&cursor, atOrAfter: removed.span), cursor.key.hasPrefix(prefix.span) {
+            return true
+        }
+        return try hasInstances(of: name)
     }
 }

@@ -20,13 +20,14 @@ extension Machine {
 final class ChangeRecorder {
     let previousBefore: UInt64
     var writer: RecordWriter
-    var catalog = CatalogChanges()
+    var catalog: CatalogChanges
 
     /// The typical number of bytes by which a record exceeds its entry.
     private static let extraBytes = 64
 
     init(_ recording: Machine.Recording, entries: [CommittedEntry]) {
         previousBefore = recording.previousBefore
+        catalog = CatalogChanges(bytesMax: recording.limits.changeBytesMax)
         let expected = entries.reduce(0) { $0 + Self.expectedBytes(entryBytes: $1.payload.count) }
         writer = RecordWriter(limits: recording.limits, reserving: expected)
     }

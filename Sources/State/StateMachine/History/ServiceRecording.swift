@@ -8,11 +8,17 @@ extension ApplyTransaction {
     mutating func endRecord() throws(StateError) {
         guard let recorder else { return }
         if !recorder.catalog.nodes.isEmpty {
-            let nodes = recorder.catalog.nodes
-            recorder.catalog = CatalogChanges()
-            for node in nodes { try recordInstances(of: node, with: recorder) }
+            let touched = recorder.catalog
+            recorder.catalog = CatalogChanges(bytesMax: touched.bytesMax)
+            if touched.isIncomplete { loseServices(with: recorder) }
+            for node in touched.nodes { try recordInstances(of: node, with: recorder) }
         }
         recorder.writer.endEntry()
+    }
+
+    private func loseServices(with recorder: ChangeRecorder) {
+        recorder.open(entry)
+        recorder.writer.loseAll(of: [.service])
     }
 
     private func recordInstances(
@@ -20,31 +26,63 @@ extension ApplyTransaction {
         with recorder: ChangeRecorder
     ) throws(StateError) {
         let node = try view.node(touched.name)
-        let services = try instances(of: touched)
-        recordRemovals(of: touched, now: node, services: services, with: recorder)
-        guard let node, !services.isEmpty else { return }
+        try recordRemovals(of: touched, now: node, with: recorder)
+        guard let node else { return }
         let name = node.definition.name
-        let checks = try view.checks(node: name, services: services.map(\.definition.id))
-        recorder.open(entry)
-        recorder.writer.setNode(node, checks: checks.ofNode)
-        for service in services {
+        var checks = try CheckPortions(
+            node: name,
+            services: touched.isWhole ? nil : touched.ids,
+            in: view
+        )
+        var isFirst = true
+        try forEachInstance(of: touched) { service throws(StateError) in
+            if exchange(&isFirst, with: false) {
+                recorder.open(entry)
+                let ofNode = try recordedChecks(of: "", from: &checks, with: recorder)
+                recorder.writer.setNode(node, checks: ofNode)
+            }
             let id = service.definition.id
-            let own = id.bytes.isEmpty ? [] : checks.of(service: id)
+            let own =
+                id.bytes.isEmpty ? [] : try recordedChecks(of: id, from: &checks, with: recorder)
             recorder.writer.setInstance(service, node: name, checks: own)
         }
     }
 
-    private func instances(
-        of touched: CatalogChanges.Node
-    ) throws(StateError) -> [ServiceRecord] {
-        if touched.isWhole { return try view.services(node: touched.name) }
-        var services: [ServiceRecord] = []
-        for id in touched.ids {
-            if let service = try view.service(node: touched.name, id: id) {
-                services.append(service)
+    /// The checks of a service. If they are too large for a record, the entry is not kept.
+    private func recordedChecks(
+        of service: ByteString,
+        from checks: inout CheckPortions,
+        with recorder: ChangeRecorder
+    ) throws(StateError) -> [CheckRecord] {
+        var found: [CheckRecord] = []
+        var bytes = 0
+        checks.begin(service: service, in: tables)
+        while recorder.writer.keepsEntry, let check = try checks.next(in: view) {
+            // The last check is not weighed, so a single one costs nothing.
+            if let last = found.last {
+                bytes += MemoryLayout<CheckRecord>.stride + RowWeight(of: last.definition).toRead
             }
+            if bytes > recorder.catalog.bytesMax { loseServices(with: recorder) }
+            found.append(check)
         }
-        return services
+        return found
+    }
+
+    private func forEachInstance(
+        of touched: CatalogChanges.Node,
+        _ body: (ServiceRecord) throws(StateError) -> Void
+    ) throws(StateError) {
+        guard touched.isWhole else {
+            for id in touched.ids {
+                if let service = try view.service(node: touched.name, id: id) { try body(service) }
+            }
+            return
+        }
+        let all = CatalogKey(CatalogKey.service, touched.name)
+        try view.scan(all.span, in: tables.catalog) { _, row throws(StateError) in
+            try body(try StateView.decoded(row))
+            return true
+        }
     }
 
     /// Records removed instances. Clients identify one by service, node and ID, so it also counts
@@ -52,23 +90,27 @@ extension ApplyTransaction {
     private func recordRemovals(
         of touched: CatalogChanges.Node,
         now node: NodeRecord?,
-        services: [ServiceRecord],
         with recorder: ChangeRecorder
-    ) {
+    ) throws(StateError) {
         var oldName = node?.definition.name
         if case .present(let name) = touched.before { oldName = name }
         guard let oldName else { return }
         let isSameNode = oldName == node?.definition.name
-        func remove(_ old: ServiceDefinition) {
+        let hasReplaced = touched.ids.contains {
+            if case .present = touched.instances[$0] { true } else { false }
+        }
+        guard hasReplaced || !isSameNode else { return }
+        func remove(_ old: CatalogChanges.Instance) {
             recorder.open(entry)
             recorder.writer.deleteInstance(name: old.name, node: oldName, id: old.id)
         }
         var remaining: Set<ByteString> = []
-        for new in services.lazy.map(\.definition) {
+        try forEachInstance(of: touched) { service in
+            let new = service.definition
             let id = new.id.lowercased
             switch touched.instances[id] ?? .unchanged {
             case .missing: break
-            case .unchanged: if !isSameNode { remove(new) }
+            case .unchanged: if !isSameNode { remove((new.name, new.id)) }
             case .present(let old):
                 remaining.insert(id)
                 if !isSameNode || old.id != new.id || !old.name.equalsIgnoringCase(new.name) {

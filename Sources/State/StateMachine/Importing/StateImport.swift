@@ -69,7 +69,7 @@ package final class StateImport {
         let result = try body(&open)
         entry.blobCount = open.entry.blobCount
         entry.tombstoneCount = open.entry.tombstoneCount
-        open.changes.removeAll(keepingCapacity: true)
+        open.changes.removeAll(from: 0)
         summary = open.summary
         batch = consume open
         return result

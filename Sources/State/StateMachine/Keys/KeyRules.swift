@@ -1,5 +1,6 @@
 internal import Bytes
 import Invariants
+internal import LMDB
 internal import LogCommands
 
 /// Consul's rules for writes to the KV store (agent/consul/state/kvs.go).
@@ -221,7 +222,7 @@ extension ApplyTransaction {
         try updateHolder(key, from: old?.holder ?? "", to: holder)
         if old == nil { summary.keyCount &+= 1 }
         summary.indexes.keys = entry.index
-        changes.append(.key(ByteString(copying: key)))
+        try report(.key(ByteString(copying: key)))
     }
 
     mutating func updateHolder(
@@ -266,41 +267,51 @@ extension ApplyTransaction {
         try erase(key, stored.span, old)
         try bury(key)
         summary.indexes.tombstones = entry.index
-        changes.append(.key(ByteString(copying: key)))
+        try report(.key(ByteString(copying: key)))
         return true
     }
 
     /// Deletes all keys under `prefix` and writes one tombstone for it; none for an empty prefix,
     /// whose index is the table's.
     mutating func deleteTree(_ prefix: RawSpan) throws(StateError) {
-        var erased = false
-        // Each round resumes at the last key. Starting from the prefix again would step over the
-        // deletion marks of all keys erased so far.
-        var start: [UInt8] = []
-        while true {
-            var keys: [[UInt8]] = []
-            try view.forEachKey(prefix: prefix, from: start) { entry throws(StateError) in
-                keys.append(entry.key.copiedBytes())
-                return keys.count < Self.keysAtOnce ? .next : .stop
-            }
-            guard let last = keys.last else { break }
-            (erased, start) = (true, last)
-            for key in keys {
-                var stored = KeyBuffer()
-                NameKey.append(key.rawSpan, to: &stored)
-                guard let old = try previous(stored.span, RawSpan()) else { continue }
-                try erase(key.rawSpan, stored.span, old)
-            }
-        }
-        guard erased else { return }
+        let countBefore = summary.keyCount
+        try eraseKeys(withPrefix: prefix)
+        guard summary.keyCount != countBefore else { return }
         if prefix.byteCount > 0 {
             try bury(prefix)
             summary.indexes.tombstones = entry.index
         }
-        changes.append(.keyTree(prefix: ByteString(copying: prefix)))
+        try report(.keyTree(prefix: ByteString(copying: prefix)))
     }
 
-    private static var keysAtOnce: Int { 1_000 }
+    /// Erases keys in the order of their full names, on which the digest depends. The table has the
+    /// shortened keys with the same beginning in hash order, so each such group is sorted first.
+    private mutating func eraseKeys(withPrefix prefix: RawSpan) throws(StateError) {
+        let shared = prefix.extracting(first: NameKey.sharedBytes).copiedBytes()
+        var rows = RowPortions(withPrefix: shared, in: tables.keys)
+        var row = try rows.next(in: view)
+        while let first = row?.key {
+            guard NameKey.isShortened(key: first.rawSpan) else {
+                try erase(first)
+                row = try rows.next(in: view)
+                continue
+            }
+            var group = SortedNames(beside: transaction.environment)
+            while let (key, value) = row, key.starts(with: first.prefix(NameKey.sharedBytes)) {
+                let name = try view.shortenedKey(value.rawSpan)
+                if name.rawSpan.hasPrefix(prefix) { try group.insert(name) }
+                row = try rows.next(in: view)
+            }
+            while let name = try group.popFirst() { try erase(name) }
+        }
+    }
+
+    private mutating func erase(_ key: [UInt8]) throws(StateError) {
+        var stored = KeyBuffer()
+        NameKey.append(key.rawSpan, to: &stored)
+        guard let old = try previous(stored.span, RawSpan()) else { return }
+        try erase(key.rawSpan, stored.span, old)
+    }
 
     private mutating func erase(
         _ key: RawSpan,

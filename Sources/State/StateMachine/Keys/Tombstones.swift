@@ -18,21 +18,16 @@ extension ApplyTransaction {
     }
 
     mutating func apply(_ command: ReapTombstones) throws(StateError) -> ConsulOutcome {
-        var due: [(row: [UInt8], key: [UInt8])] = []
-        let tag = [Tombstone.indexTag]
         let through = summary.restores.clientIndex(ofEntry: command.throughIndex)
-        try view.scan(tag.rawSpan, in: tables.tombstones) { row, key throws(StateError) in
-            guard Self.index(of: row) <= through else { return false }
-            due.append((row: row.copiedBytes(), key: key.copiedBytes()))
-            return true
-        }
+        var rows = RowPortions(withPrefix: [Tombstone.indexTag], in: tables.tombstones)
         var count = 0
-        for tombstone in due {
-            try delete(tombstone.row.rawSpan, in: tables.tombstones)
-            let stored = Tombstone.storedKey(tombstone.key.rawSpan)
+        while let (row, key) = try rows.next(in: view) {
+            let index = Tombstone.index(ofRow: row.rawSpan)
+            guard index <= through else { break }
+            try delete(row.rawSpan, in: tables.tombstones)
+            let stored = Tombstone.storedKey(key.rawSpan)
             // The key may have been deleted again since.
-            let newest = try tombstoneIndex(stored.span)
-            guard newest == Self.index(of: tombstone.row.rawSpan) else { continue }
+            guard try tombstoneIndex(stored.span) == index else { continue }
             try delete(stored.span, in: tables.tombstones)
             count += 1
         }
@@ -43,13 +38,6 @@ extension ApplyTransaction {
     private func tombstoneIndex(_ stored: RawSpan) throws(StateError) -> UInt64? {
         guard let span = try view.get(stored, in: tables.tombstones) else { return nil }
         return try Tombstone(decoding: span).index
-    }
-
-    private static func index(of row: RawSpan) -> UInt64 {
-        guard row.byteCount >= 9 else { return UInt64.max }
-        var index: UInt64 = 0
-        for offset in 1..<9 { index = index << 8 | UInt64(row[byte: offset]) }
-        return index
     }
 
     // MARK: - Lock-delay
@@ -75,18 +63,30 @@ extension ApplyTransaction {
     }
 
     private mutating func reapDelays() throws(StateError) {
-        var over: [[UInt8]] = []
-        try view.scan(RawSpan(), in: tables.delays) { key, value throws(StateError) in
-            if try LockDelay(decoding: value).untilMilliseconds <= entry.steadyMilliseconds {
-                over.append(key.copiedBytes())
-            }
-            return true
+        var rows = RowPortions(withPrefix: [], in: tables.delays)
+        while let (key, value) = try rows.next(in: view) {
+            let end = try LockDelay(decoding: value.rawSpan).untilMilliseconds
+            if end <= entry.steadyMilliseconds { try delete(key.rawSpan, in: tables.delays) }
         }
-        for key in over { try delete(key.rawSpan, in: tables.delays) }
     }
 }
 
 extension StateView {
+    /// The entry through which the next `ReapTombstones` should reap, so that it does not hold up
+    /// other writes for long. The tombstones of one entry cannot be divided.
+    /// - Parameter due: the last entry whose tombstones have expired.
+    public func endOfReapedPortion(through due: UInt64) throws(StateError) -> UInt64 {
+        let (tag, restores) = ([Tombstone.indexTag], try summary.restores)
+        var (end, bytes) = (due, 0)
+        try scan(tag.rawSpan, in: tables.tombstones) { row, key throws(StateError) in
+            let entry = restores.entry(ofClientIndex: Tombstone.index(ofRow: row))
+            bytes += PortionLimits.overheadBytes + key.byteCount
+            if bytes >= PortionLimits.cleanupBytes { end = min(entry, due) }
+            return entry < end
+        }
+        return end
+    }
+
     /// Lower limit of the newest timestamp in the log, in milliseconds, from the remaining
     /// lock-delays; nil if there are none.
     public var stampMin: Int64? {

@@ -48,7 +48,7 @@ extension ApplyTransaction {
             return .member(.nameTaken(by: holder))
         }
         try store(ensemble)
-        changes.append(.member)
+        try report(.member)
         guard case .reconfigure(_, _, let identities) = command else {
             try publishEnsemble()
             return .none

@@ -143,7 +143,7 @@ extension ApplyTransaction {
         record.encode(into: &writer)
         try put(MemberRecord.key(record.node).rawSpan, writer.bytes.rawSpan, in: tables.meta)
         giveBack(writer)
-        changes.append(.member)
+        try report(.member)
     }
 
     /// A new node number, at least `least`. Numbers are never reused.

@@ -17,8 +17,17 @@ extension ApplyTransaction {
     }
 
     mutating func deleteObjects(ownedBy session: ByteString) throws(StateError) {
-        guard summary.level >= .four else { return }
-        for record in try view.objects(ownedBy: session) { try deleteObject(record) }
+        guard summary.level >= .four, session.bytes.count <= ObjectKey.sessionBytesMax else {
+            return
+        }
+        var owned = RowPortions(withPrefix: ObjectKey.owned(by: session), in: tables.meta)
+        while let suffix = try owned.nextSuffix(in: view) {
+            let key = ObjectKey.tag + suffix
+            guard let row = try view.get(key.rawSpan, in: tables.meta)?.copiedBytes() else {
+                throw .damaged(table: "meta", detail: "an object of session \(session) is missing")
+            }
+            try deleteObject(try ObjectRecord(decoding: row.rawSpan))
+        }
     }
 
     private mutating func set(
@@ -37,7 +46,7 @@ extension ApplyTransaction {
         let record = ObjectRecord(object, createIndex: created, modifyIndex: entry.index)
         if let refusal = try store(record) { return .refused(refusal) }
         if case .newest(let count) = capacity { try keepNewest(count, of: object.kind) }
-        changes.append(.object(object.kind))
+        try report(.object(object.kind))
         return .done
     }
 
@@ -50,6 +59,6 @@ extension ApplyTransaction {
 
     private mutating func deleteObject(_ record: ObjectRecord) throws(StateError) {
         try remove(record.object)
-        changes.append(.object(record.object.kind))
+        try report(.object(record.object.kind))
     }
 }

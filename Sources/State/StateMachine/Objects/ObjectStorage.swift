@@ -111,21 +111,6 @@ extension StateView {
         return found.sorted { ($0.index, $0.name) < ($1.index, $1.name) }.map(\.name)
     }
 
-    func objects(ownedBy session: ByteString) throws(StateError) -> [ObjectRecord] {
-        guard session.bytes.count <= ObjectKey.sessionBytesMax else { return [] }
-        var found: [ObjectRecord] = []
-        let prefix = ObjectKey.owned(by: session)
-        try scan(prefix.rawSpan, in: tables.meta) { key, _ throws(StateError) in
-            let owned = ObjectKey.tag + key.copiedBytes().dropFirst(prefix.count)
-            guard let span = try get(owned.rawSpan, in: tables.meta) else {
-                throw .damaged(table: "meta", detail: "an object of session \(session) is missing")
-            }
-            found.append(try ObjectRecord(decoding: span))
-            return true
-        }
-        return found
-    }
-
     private static func leadingVarints(of span: RawSpan) throws(StateError) -> (UInt64, UInt64) {
         do throws(BytesError) {
             var reader = SpanReader(span)

@@ -72,6 +72,13 @@ extension StateView {
         return try rows(under: key, in: tables.catalog)
     }
 
+    public func forEachCheck(_ body: (CheckRecord) -> Void) throws(StateError) {
+        try forEachRow(CheckRecord.self, tagged: CatalogKey.check, in: tables.catalog) {
+            body($0)
+            return true
+        }
+    }
+
     public func allChecks(status: CheckStatus) throws(StateError) -> [CheckRecord] {
         guard try isCatalogIndexed else { return try scannedChecks(status: status) }
         let index = CatalogKey(CatalogKey.checkStatus, status.text)
@@ -104,6 +111,13 @@ extension StateView {
     public func consulSessions() throws(StateError) -> [SessionRecord] {
         let key = CatalogKey(CatalogKey.session)
         return try rows(under: key, in: tables.leases)
+    }
+
+    public func forEachConsulSession(_ body: (SessionRecord) -> Void) throws(StateError) {
+        try forEachRow(SessionRecord.self, tagged: CatalogKey.session, in: tables.leases) {
+            body($0)
+            return true
+        }
     }
 
     public func consulSessions(node: ByteString) throws(StateError) -> [SessionRecord] {

@@ -134,12 +134,17 @@ extension StateView {
         var isPlaced = true
         while isPlaced, NameKey.isShortened(key: cursor.key), cursor.key.hasPrefix(shared) {
             try spend(rowBytes: cursor.value.byteCount)
-            let row = try Self.keyRow(cursor.value)
-            let key = try bytes(of: row.blob, in: cursor.value, 0..<row.keyBytes)
+            let key = try shortenedKey(cursor.value)
             if key.rawSpan.hasPrefix(prefix) { group.append(key) }
             isPlaced = try next(&cursor)
         }
         return group.sorted { $0.lexicographicallyPrecedes($1) }
+    }
+
+    /// The full name of a row whose key is shortened.
+    func shortenedKey(_ value: RawSpan) throws(StateError) -> [UInt8] {
+        let row = try Self.keyRow(value)
+        return try bytes(of: row.blob, in: value, 0..<row.keyBytes)
     }
 
     /// Visits a group of shortened keys. A skip ends with the group: if it covers later keys too,

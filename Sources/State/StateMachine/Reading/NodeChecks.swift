@@ -15,7 +15,7 @@ public struct ServiceInstance: Equatable, Sendable {
 /// The checks of a node by their services.
 public struct NodeChecks: Sendable {
     /// The checks, keyed by the service's ID in lower case.
-    fileprivate var groups: [ByteString: [CheckRecord]] = [:]
+    fileprivate(set) var groups: [ByteString: [CheckRecord]] = [:]
 
     /// The checks of the node itself, sorted by ID.
     public var ofNode: [CheckRecord] { of(service: "") }

@@ -172,14 +172,6 @@ extension StateView {
         return services
     }
 
-    /// The names of a node's services: each once, or without indexes once for each instance.
-    func serviceNames(node: ByteString) throws(StateError) -> [ByteString] {
-        guard try isCatalogIndexed else { return try services(node: node).map(\.definition.name) }
-        let names = CatalogKey(CatalogKey.nodeServiceName, node)
-        let tallies: [Tally] = try rows(under: names, in: tables.catalog)
-        return tallies.map(\.text)
-    }
-
     // MARK: Counts
 
     public func serviceUsage() throws(StateError) -> ServiceUsage {

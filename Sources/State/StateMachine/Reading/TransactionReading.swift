@@ -107,16 +107,25 @@ extension StateView {
         _ prefix: ByteString,
         _ room: inout ResponseRoom
     ) throws(StateError) -> TransactionStep {
-        var step = TransactionStep()
-        guard room.isCollected else { return step }
-        try forEachKey(prefix: prefix.bytes.rawSpan) { entry throws(StateError) in
-            guard !room.isExceeded else { return .stop }
-            let record = try record(of: entry)
-            room.use(keyBytes: record.key.bytes.count, valueBytes: record.value.count)
-            step.results.append(.key(record, withValue: true))
-            return .next
+        guard room.isCollected else { return .done }
+        // `forEachKey` would load a whole group of shortened keys, however little room is left.
+        let shared = Array(prefix.bytes.prefix(NameKey.sharedBytes))
+        var records: [KeyRecord] = []
+        try scan(shared.rawSpan, in: tables.keys) { stored, value throws(StateError) in
+            guard !room.isExceeded else { return false }
+            try spend(steps: stored.byteCount)
+            let key =
+                NameKey.isShortened(key: stored) ? try shortenedKey(value) : stored.copiedBytes()
+            guard key.starts(with: prefix.bytes) else { return true }
+            let record = try record(
+                of: KeyEntryView(try Self.keyRow(value), value, key: key.rawSpan)
+            )
+            room.use(keyBytes: key.count, valueBytes: record.value.count)
+            records.append(record)
+            return true
         }
-        return step
+        records.sort { $0.key < $1.key }
+        return TransactionStep(results: records.map { .key($0, withValue: true) })
     }
 
     private func keyRecord(

@@ -77,7 +77,7 @@ extension StateView {
     public func forEachChild(
         of path: RawSpan,
         ephemeral: Bool? = nil,
-        _ body: (_ name: RawSpan) -> Void
+        _ body: (_ name: RawSpan) throws(StateError) -> Void
     ) throws(StateError) {
         var prefix: [UInt8] = path.byteCount == 1 ? [] : path.copiedBytes()
         prefix.append(0)
@@ -92,10 +92,10 @@ extension StateView {
                     path.rawSpan.hasPrefix(prefix.rawSpan.extracting(first: count - 1)),
                     path.rawSpan.firstOffset(of: NameKey.slashByte, from: count) == nil
                 {
-                    body(path.rawSpan.extracting(count..<path.count))
+                    try body(path.rawSpan.extracting(count..<path.count))
                 }
             } else if key.byteCount > count {
-                body(key.extracting(count..<key.byteCount))
+                try body(key.extracting(count..<key.byteCount))
             }
             return true
         }
@@ -175,13 +175,15 @@ extension StateView {
     /// Containers that had children and have none now. The leader deletes them.
     public func unusedContainers(countMax: Int) throws(StateError) -> [ByteString] {
         var found: [ByteString] = []
+        var bytes = 0
         try forEachOwned(by: ZnodeRecord.containerOwner) { path throws(StateError) in
             if let container = try znode(path), container.record.childCount == 0,
                 container.record.cversion > 0
             {
                 found.append(ByteString(copying: path))
+                bytes += path.byteCount
             }
-            return found.count < countMax
+            return found.count < countMax && bytes < PortionLimits.cleanupBytes
         }
         return found
     }

@@ -20,8 +20,6 @@ public enum RestoreLimits {
     static let chunkBytes = 4_080
     /// The longest key that LMDB accepts.
     static let keyBytesMax = 511
-    /// Records held in memory while live ones are deleted.
-    static let rowsPerStep = 1_024
 }
 
 /// A table whose rows a restore takes from the snapshot. Lock-delays stay the running cluster's,

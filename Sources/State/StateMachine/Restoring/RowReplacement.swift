@@ -9,7 +9,8 @@ extension ApplyTransaction {
     mutating func replaceRows(by staging: Staging) throws(StateError) {
         invariant(staging.snapshot.level == summary.level, "the rows are of the state's level")
         let scope = staging.scope
-        let living = scope.hasConsulData ? try view.livingNodes() : []
+        let living =
+            scope.hasConsulData ? try LivingNodes(in: view, beside: transaction.environment) : nil
         let wasBootstrapped = try view.tokenTable.bootstrapIndex > 0
         let (recording, changeCount) = (recorder, changes.count)
         recorder = nil
@@ -25,13 +26,13 @@ extension ApplyTransaction {
         try dropStaging()
         caches = ApplyCaches()
         adoptTotals(of: staging.snapshot, in: scope)
-        if scope.hasConsulData {
+        if let living {
             try touchTokenTable(wasBootstrapped: wasBootstrapped)
             try reinstate(living)
         }
         try restoreEnsemble()
         // No single changes are reported: `RestoreMarks` tells readers that everything has changed.
-        changes.removeSubrange(changeCount...)
+        changes.removeAll(from: changeCount)
         recorder = recording
         recorder?.open(entry)
         recorder?.writer.loseAll(
@@ -112,20 +113,12 @@ extension ApplyTransaction {
 
     /// Deletes the blobs of all znodes, or those of all keys.
     private mutating func deleteBlobs(ofZnodes: Bool) throws(StateError) {
-        let table = ofZnodes ? tables.znodes : tables.keys
-        var next: [UInt8]? = []
-        while let start = next {
-            var blobs: [BlobPlace] = []
-            next = try view.step(from: start, prefix: [], in: table) {
-                _,
-                value throws(StateError) in
-                guard ofZnodes else { return blobs.append(try StateView.keyRow(value).blob) }
-                do throws(BytesError) { blobs.append(try ZnodeRecord(decoding: value).blob) } catch
-                {
-                    throw .damaged(table: "znodes", detail: "\(error)")
-                }
-            }
-            for blob in blobs { try removePieces(of: blob) }
+        var rows = RowPortions(withPrefix: [], in: ofZnodes ? tables.znodes : tables.keys)
+        while let row = try rows.next(in: view)?.value {
+            let blob =
+                try ofZnodes
+                ? StateView.znodeRecord(row.rawSpan).blob : StateView.keyRow(row.rawSpan).blob
+            try removePieces(of: blob)
         }
     }
 
@@ -134,37 +127,9 @@ extension ApplyTransaction {
         in table: Table,
         where isDeleted: (_ key: RawSpan) -> Bool
     ) throws(StateError) {
-        var next: [UInt8]? = prefix
-        while let start = next {
-            var keys: [[UInt8]] = []
-            next = try view.step(from: start, prefix: prefix, in: table) {
-                key,
-                _ throws(StateError) in
-                if isDeleted(key) { keys.append(key.copiedBytes()) }
-            }
-            for key in keys { try delete(key.rawSpan, in: table) }
+        var rows = RowPortions(withPrefix: prefix, in: table)
+        while let key = try rows.next(in: view)?.key {
+            if isDeleted(key.rawSpan) { try delete(key.rawSpan, in: table) }
         }
-    }
-}
-
-extension StateView {
-    /// Visits some records with a prefix, from a key on.
-    /// - Returns: the key of the one after them.
-    fileprivate func step(
-        from start: [UInt8],
-        prefix: [UInt8],
-        in table: Table,
-        _ body: (_ key: RawSpan, _ value: RawSpan) throws(StateError) -> Void
-    ) throws(StateError) -> [UInt8]? {
-        var cursor = try cursor(in: table)
-        var isPlaced = try seek(&cursor, atOrAfter: start.rawSpan)
-        var count = 0
-        while isPlaced, cursor.key.hasPrefix(prefix.rawSpan) {
-            if count == RestoreLimits.rowsPerStep { return cursor.key.copiedBytes() }
-            try body(cursor.key, cursor.value)
-            count += 1
-            isPlaced = try next(&cursor)
-        }
-        return nil
     }
 }

@@ -35,6 +35,9 @@ struct Tombstone: Equatable {
         writer.append(key)
     }
 
+    /// The index in the key of a tombstone's second record.
+    static func index(ofRow key: RawSpan) -> UInt64 { key.byteCount >= 9 ? key[word: 1] : .max }
+
     static func storedKey(_ key: RawSpan) -> KeyBuffer {
         var buffer = KeyBuffer()
         buffer.append(keyTag)

@@ -156,12 +156,18 @@ extension ApplyTransaction {
     }
 
     private mutating func removeDependents(ofMethod name: ByteString) throws(StateError) {
-        for rule in try view.storedObjects(BindingRuleDefinition.self)
-        where rule.definition.authMethod.equalsIgnoringCase(name) {
-            try remove(BindingRuleDefinition.self, id: rule.definition.id)
+        var rules = RowPortions(withPrefix: ACLKey.objects(.bindingRule), in: tables.meta)
+        while let row = try rules.next(in: view)?.value {
+            let rule = try ACLRecord<BindingRuleDefinition>(decoding: row.rawSpan).definition
+            guard rule.authMethod.equalsIgnoringCase(name) else { continue }
+            try remove(BindingRuleDefinition.self, id: rule.id)
         }
-        let tokens = try view.tokens.filter { $0.definition.authMethod.equalsIgnoringCase(name) }
-        for token in tokens { _ = try apply(DeleteToken(accessor: token.definition.accessor)) }
+        var tokens = RowPortions(withPrefix: TokenKey.tag, in: tables.meta)
+        while let row = try tokens.next(in: view)?.value {
+            let token = try TokenRecord(decoding: row.rawSpan).definition
+            guard token.authMethod.equalsIgnoringCase(name) else { continue }
+            _ = try apply(DeleteToken(accessor: token.accessor))
+        }
     }
 
     /// - Returns: whether the object existed.
@@ -183,7 +189,7 @@ extension ApplyTransaction {
         if isAdded { table[kind].count += 1 } else { table[kind].count -= 1 }
         table[kind].index = entry.index
         try put(table: table)
-        changes.append(.aclObject(kind))
+        try report(.aclObject(kind))
     }
 }
 

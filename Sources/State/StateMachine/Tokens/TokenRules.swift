@@ -138,7 +138,7 @@ extension ApplyTransaction {
             try delete(key.rawSpan, in: tables.meta)
         }
         table.count -= 1
-        changes.append(.token(command.accessor))
+        try report(.token(command.accessor))
         try store(table)
         return .tokenDeleted
     }
@@ -186,7 +186,7 @@ extension ApplyTransaction {
         token.encode(into: &writer)
         try put(TokenKey.token(accessor).rawSpan, writer.bytes.rawSpan, in: tables.meta)
         giveBack(writer)
-        changes.append(.token(accessor))
+        try report(.token(accessor))
     }
 
     /// Writes the table record with the new ModifyIndex.

@@ -73,23 +73,23 @@ extension ApplyTransaction {
     private mutating func deleteUnused(
         after last: [UInt8]
     ) throws(StateError) -> (last: [UInt8], isAtEnd: Bool) {
-        var lists: [(id: ACLID, content: [UInt8])] = []
+        var lists: [ACLID] = []
         var lastRead: [UInt8] = []
         let read = try view.next(
             AccessListSweep.recordsMax,
             after: last.isEmpty ? [UInt8(ascii: "i")] : last,
             in: tables.acls
-        ) { key, value throws(StateError) in
+        ) { key, _ throws(StateError) in
             lastRead = key.copiedBytes()
             guard let id = ACLID(listKey: key) else { return }
-            lists.append((id, value.copiedBytes()))
+            lists.append(id)
         }
         for list in lists {
-            let mark = AccessListSweep.mark(of: list.id)
+            let mark = AccessListSweep.mark(of: list)
             if try view.get(mark.span, in: tables.acls) != nil {
                 try delete(mark.span, in: tables.acls)
             } else {
-                try deleteList(list.id, list.content)
+                try deleteList(list)
             }
         }
         // The pass ends after the last list: the marks that sort behind it are already handled.
@@ -97,11 +97,11 @@ extension ApplyTransaction {
         return (read.last, read.isAtEnd || isPast)
     }
 
-    private mutating func deleteList(_ id: ACLID, _ content: [UInt8]) throws(StateError) {
+    private mutating func deleteList(_ id: ACLID) throws(StateError) {
+        let named = Self.key(ofList: try view.encodedList(id))
         var key = KeyBuffer()
         StateView.appendKey(of: id, to: &key)
         try delete(key.span, in: tables.acls)
-        let named = Self.key(ofList: content.rawSpan)
         try delete(named.span, in: tables.acls)
         summary.aclCount -= 1
     }

@@ -77,7 +77,7 @@ extension ApplyTransaction {
         if let excess { quotaExcesses.append(excess) }
         if Quota.isBelowRoot(path.rawSpan) { try quotaZnodeChanged(path.rawSpan, isCreated: true) }
         let name = ByteString(path)
-        changes.append(
+        try report(
             .znode(ZnodeChange(kind: .created, path: name, acl: list, parentACL: parent.acl))
         )
         return .created(path: name, stat: record.stat)

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LMDB
 internal import LogCommands
 
 /// The operations that ClickHouse Keeper adds to ZooKeeper's, by the rules of its KeeperStorage.
@@ -33,7 +34,8 @@ extension ApplyTransaction {
         guard let parent = try parentRecord(of: root.rawSpan) else { return .deleted }
         guard try allows(.delete, parent.acl, identities) else { return .failed(.noAuth) }
         // The list has parents before their children, and is deleted in reverse.
-        var paths = [root]
+        let paths = SpillList(beside: transaction.environment)
+        try paths.add(root)
         var visited = 0
         while visited < paths.count {
             let path = paths[visited]
@@ -45,8 +47,8 @@ extension ApplyTransaction {
                 return .failed(.notEmpty)
             }
             guard record.childCount > 0 else { continue }
-            try view.forEachChild(of: path.rawSpan) { name in
-                paths.append(path + [NameKey.slashByte] + name.copiedBytes())
+            try view.forEachChild(of: path.rawSpan) { name throws(StateError) in
+                try paths.add(path + [NameKey.slashByte] + name.copiedBytes())
             }
         }
         for path in paths.reversed() { try remove(ByteString(path), identities: identities) }

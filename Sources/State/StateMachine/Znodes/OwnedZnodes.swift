@@ -68,6 +68,7 @@ extension StateView {
     /// Znodes without children whose TTL has passed, those that expired first at the front.
     private func expiredZnodes(at wall: Int64, countMax: Int) throws(StateError) -> [ByteString] {
         var found: [ByteString] = []
+        var bytes = 0
         var prefix = KeyBuffer()
         prefix.append(integer: UInt64(bitPattern: ZnodeRecord.timeToLiveOwner))
         try scan(prefix.span, in: tables.ephemerals) { key, value throws(StateError) in
@@ -75,8 +76,9 @@ extension StateView {
             let path = OwnedRow.path(key: key, value: value)
             if let znode = try znode(path), znode.record.childCount == 0 {
                 found.append(ByteString(copying: path))
+                bytes += path.byteCount
             }
-            return found.count < countMax
+            return found.count < countMax && bytes < PortionLimits.cleanupBytes
         }
         return found
     }

@@ -115,21 +115,19 @@ extension StateView {
     /// All quotas, in the order of their znodes' keys.
     public func quotas() throws(StateError) -> [Quota] {
         var quotas: [Quota] = []
-        for subtree in try countedSubtrees() {
+        try forEachCountedSubtree { subtree throws(StateError) in
             if let quota = try quota(of: subtree.rawSpan) { quotas.append(quota) }
         }
         return quotas
     }
 
     /// The subtrees that have a zookeeper_stats.
-    func countedSubtrees() throws(StateError) -> [[UInt8]] {
-        var subtrees: [[UInt8]] = []
+    func forEachCountedSubtree(_ body: ([UInt8]) throws(StateError) -> Void) throws(StateError) {
         let root = Quota.root
         try forEachDescendant(of: root.rawSpan) { key, value throws(StateError) in
             let path = try name(.znode, key, value)
-            if let subtree = Quota.subtree(countedIn: path.rawSpan) { subtrees.append(subtree) }
+            if let subtree = Quota.subtree(countedIn: path.rawSpan) { try body(subtree) }
         }
-        return subtrees
     }
 
     /// The quota that covers a znode: its own, or that of its nearest ancestor with limits. The

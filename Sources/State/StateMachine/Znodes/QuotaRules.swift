@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LMDB
 internal import LogCommands
 
 /// Quotas, from level 4 on (ZooKeeper's DataTree and ZooKeeperServer.checkQuota).
@@ -48,7 +49,9 @@ extension ApplyTransaction {
     /// Counts all quotas anew, as ZooKeeper does when it loads a snapshot.
     mutating func countQuotas() throws(StateError) {
         caches.hasQuotas = nil
-        for subtree in try view.countedSubtrees() { try countQuota(of: subtree) }
+        let subtrees = SpillList(beside: transaction.environment)
+        try view.forEachCountedSubtree(subtrees.add)
+        for subtree in subtrees { try countQuota(of: subtree) }
     }
 
     private mutating func countQuota(of subtree: [UInt8]) throws(StateError) {

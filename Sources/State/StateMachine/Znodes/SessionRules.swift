@@ -38,7 +38,7 @@ extension ApplyTransaction {
             )
         )
         summary.zooKeeperSessionCount &+= 1
-        changes.append(.zooKeeperSessionAttached(id, connection: entry.header.connection))
+        try report(.zooKeeperSessionAttached(id, connection: entry.header.connection))
         return .sessionCreated(timeoutMilliseconds: command.timeoutMilliseconds)
     }
 
@@ -50,7 +50,7 @@ extension ApplyTransaction {
         session.timeoutMilliseconds = command.timeoutMilliseconds
         session.connection = entry.header.connection
         try write(session)
-        changes.append(.zooKeeperSessionAttached(id, connection: session.connection))
+        try report(.zooKeeperSessionAttached(id, connection: session.connection))
         return .sessionAttached(timeoutMilliseconds: session.timeoutMilliseconds)
     }
 
@@ -63,18 +63,17 @@ extension ApplyTransaction {
         if try sessionError() == .sessionMoved {
             return command.expired ? .expiryOutdated : .failed(.sessionMoved)
         }
-        var owned: [ByteString] = []
-        try view.forEachOwned(by: id.value) { path throws(StateError) in
-            owned.append(ByteString(copying: path))
-            return true
-        }
-        for path in owned { try remove(path, identities: RawSpan()) }
         var key = KeyBuffer()
         key.append(integer: UInt64(bitPattern: id.value))
+        var owned = RowPortions(withPrefix: key.span.copiedBytes(), in: tables.ephemerals)
+        while let (row, value) = try owned.next(in: view) {
+            let path = ByteString(copying: OwnedRow.path(key: row.rawSpan, value: value.rawSpan))
+            try remove(path, identities: RawSpan())
+        }
         caches.forget(id)
         if try delete(key.span, in: tables.sessions) {
             summary.zooKeeperSessionCount &-= 1
-            changes.append(.zooKeeperSessionClosed(id))
+            try report(.zooKeeperSessionClosed(id))
         }
         return .sessionClosed
     }

@@ -64,7 +64,7 @@ extension ApplyTransaction {
             try forgetOwned(old, path: path)
             try recordOwned(record, path: path)
         }
-        changes.append(
+        try report(
             .znode(
                 ZnodeChange(
                     kind: .dataChanged,
@@ -248,7 +248,7 @@ extension ApplyTransaction {
         if let quota = try quota(covering: path.bytes.rawSpan) {
             try charge(quota, count: -1, bytes: -Int64(record.dataBytes))
         }
-        changes.append(
+        try report(
             .znode(
                 ZnodeChange(
                     kind: .deleted,
