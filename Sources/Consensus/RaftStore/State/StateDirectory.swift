@@ -216,15 +216,17 @@ package struct StateSettings: Sendable {
         return options
     }
 
+    private static let copyOnWriteMarginBytes = 1 << 30
+
     private static func openOverflowFile(
         in directory: String,
         byteCount: Int
     ) throws(DiskError) -> Int32? {
         let free = try FileSystem.space(at: directory).freeBytes
-        // A write to a mapped page without a block of its own would end the process by SIGBUS.
-        guard try FileSystemKind(at: directory).keepsAllocatedBlocks, free > 8 * byteCount else {
-            return nil
-        }
+        // A write to a mapped page that finds no block ends the process by SIGBUS. With
+        // copy-on-write each rewrite needs a new block, so the disk must be far from full.
+        let keepsBlocks = try FileSystemKind(at: directory).keepsAllocatedBlocks
+        guard free > 8 * byteCount + (keepsBlocks ? 0 : copyOnWriteMarginBytes) else { return nil }
         let file = try File("\(directory)/overflow.tmp", .replace)
         try FileSystem.remove(file.path)
         try file.allocate(at: 0, count: byteCount)
