@@ -20,9 +20,9 @@ struct SavedRows<Record: CatalogRow> {
     }
 
     func record(at key: borrowing CatalogKey) throws(StateError) -> Record? {
-        var found: Record?
-        try forEach(under: key) { found = $0 }
-        return found
+        let key = key.span.copiedBytes()
+        let position = firstPosition(atOrAfter: key)
+        return position < count && list[2 * position] == key ? try record(at: position) : nil
     }
 
     func forEach(
@@ -32,9 +32,13 @@ struct SavedRows<Record: CatalogRow> {
         let prefix = prefix.span.copiedBytes()
         for position in firstPosition(atOrAfter: prefix)..<count {
             guard list[2 * position].starts(with: prefix) else { return }
-            let value = list[2 * position + 1]
-            try body(try StateView.decoded(value.rawSpan))
+            try body(try record(at: position))
         }
+    }
+
+    private func record(at position: Int) throws(StateError) -> Record {
+        let value = list[2 * position + 1]
+        return try StateView.decoded(value.rawSpan)
     }
 
     private func firstPosition(atOrAfter key: [UInt8]) -> Int {
