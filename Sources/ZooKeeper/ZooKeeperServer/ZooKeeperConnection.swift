@@ -506,8 +506,13 @@ extension ZooKeeperConnection: LoopClient {
     }
 
     func watchFired(_ event: ZnodeWatchEvent) {
+        guard state.acceptsResponses else { return }
         replica.wantsFlush(client.slot)
-        if case .send = writes.pipeline.watchFired(event) { write(event) }
+        let isSent = writes.pipeline.watchFired(event) == .send
+        if isSent { write(event) }
+        // No later reply is sent, so missed one-shot watches fire when the client reconnects.
+        let hasRoom = output.reserveEvent(pathBytes: event.path.bytes.count, isQueued: !isSent)
+        if !hasRoom { closeWhenSent(.overloaded) }
     }
 
     func sessionEnded(_ reason: SessionEnd) {

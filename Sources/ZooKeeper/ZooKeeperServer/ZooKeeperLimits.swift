@@ -73,6 +73,10 @@ package struct ZooKeeperLimits: Sendable {
     /// keep reading, above the second the connection is closed.
     package var unsentEventBytes = 2 << 20
     package var unsentEventBytesMax = 32 << 20
+    /// An event's bytes on the wire in addition to its path.
+    static let eventHeadBytes = 32
+    /// The same in the queue of events whose access lists are not checked yet.
+    static let queuedEventBytes = MemoryLayout<RequestPipeline.Deferred>.stride + 48
     /// How long clients stay connected to a node that knows no leader: longer than an election, and
     /// well below the shortest session timeout.
     package var leaderlessMilliseconds: Int64 = 2_000

@@ -21,6 +21,9 @@ final class ClientOutput {
     private var promisedBytes = 0
     /// How many of `unsentBytes` are events.
     var eventBytes = 0
+    /// The memory of the events that have fired since the last send, including those that still
+    /// wait for a check of their access list.
+    private var firedBytes = 0
     /// While a response is built over several turns, all reserved memory is kept.
     var hasUnfinishedResponse = false
 
@@ -63,6 +66,15 @@ final class ClientOutput {
         return cover(adding: 0, limit: limit, canWait: canWait)
     }
 
+    /// Reserves memory for an event. One entry can fire any number of them before the next send.
+    /// - Returns: false if there is no room.
+    func reserveEvent(pathBytes: Int, isQueued: Bool) -> Bool {
+        let overhead = isQueued ? ZooKeeperLimits.queuedEventBytes + pathBytes : 0
+        firedBytes += ZooKeeperLimits.eventHeadBytes + pathBytes + overhead
+        if firedBytes <= loop.limits.unsentBytesMax { return true }
+        return firedBytes <= loop.limits.keeperResponseBytesMax && reserve(bytes: firedBytes)
+    }
+
     private func cover(adding bytes: Int, limit: Int, canWait: Bool = true) -> Bool {
         let total = channelBytes + unsentBytes + promisedBytes + bytes
         if total <= loop.limits.unsentBytesMax { return true }
@@ -79,6 +91,7 @@ final class ClientOutput {
     func release() { memory.shrink(to: 0) }
 
     func send(by context: ChannelHandlerContext) {
+        firedBytes = 0
         guard unsentBytes > 0 else { return }
         var bytes = replies.drain()
         backlog.add(bytes.readableBytes, piledEventBytes: isWritable ? 0 : eventBytes)
