@@ -10,8 +10,9 @@ import requests
 import memory_groups
 from cluster import Cluster
 from jute import DELETED, Closed, Session, create_body, delete_body, integer, multi_body, operation, ustring
+from test_disk_full import disk, take_every_block  # noqa: F401
 from test_keeper import REMOVE_RECURSIVE
-from test_memory import group_or_skip
+from test_memory import group_or_skip, server_with
 from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
@@ -96,6 +97,29 @@ def test_a_session_ends_with_more_names_than_memory_and_its_watcher_misses_no_ev
         for path in paths:
             assert watcher.next_event(SECONDS) == (DELETED, path)
     check_survival(cluster, lambda node: connect(node).exists("/big").children == 0)
+
+
+@pytest.mark.long
+def test_on_a_full_disk_a_tree_that_outgrows_memory_is_deleted_only_in_parts(disk):  # noqa: F811
+    place = disk("ext4", 300)
+    with server_with(128, place / "server") as server:
+        for start in range(0, 70_400, 64):
+            keys = (f"big/{number // 8000}/{number:05}".ljust(470, "x") for number in range(start, start + 64))
+            assert put(server, "txn", json=[{"KV": {"Verb": "set", "Key": key}} for key in keys]).ok
+
+        def is_refused():
+            """The transaction fails in any case, so it deletes nothing."""
+            filler = place / f"filler-{len(os.listdir(place))}"
+            with contextlib.suppress(OSError):
+                filler.mkdir()
+                take_every_block(filler)
+            put(server, "kv/more", data=os.urandom(500_000))
+            return "too many keys" in put(server, "txn", json=failing).text
+
+        failing = [{"KV": {"Verb": "get", "Key": "none"}}, {"KV": {"Verb": "delete-tree", "Key": "big/"}}]
+        eventually(is_refused, 120, "the disk is full")
+        assert "too many keys" in requests.delete(f"{server.http}/v1/kv/big/?recurse", timeout=SECONDS).text
+        assert requests.delete(f"{server.http}/v1/kv/big/0/?recurse", timeout=SECONDS).ok
 
 
 @pytest.mark.long

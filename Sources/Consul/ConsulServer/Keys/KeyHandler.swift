@@ -4,6 +4,7 @@ import ConsulProtocol
 import HTTP
 import LogCommands
 import NIOCore
+import StateMachine
 import TextFormats
 
 /// Serves /v1/kv/.
@@ -51,9 +52,17 @@ enum KeyHandler {
         return right.map { .right($0) } ?? .rows(of: .key)
     }
 
-    static func handle(_ input: Input, for request: Request, on loop: ConsulLoop) -> HandlerAction {
+    static func handle(_ input: Input, for request: Request, on loop: ConsulLoop) throws(StateError)
+        -> HandlerAction
+    {
         switch input {
         case .read(let read): read.action(for: request)
+        case .write(let write) where write.verb == .deleteTree:
+            try TreeDeletion.guarding(
+                .propose([encode(write, for: request)], .keyWrite),
+                prefixes: [request.suffixName],
+                on: loop
+            )
         case .write(let write): .propose([encode(write, for: request)], .keyWrite)
         }
     }

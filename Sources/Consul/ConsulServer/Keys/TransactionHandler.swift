@@ -101,10 +101,15 @@ enum TransactionHandler {
         }
         guard let readOnly, var options = input.options else {
             let transaction = Transaction(body.operations.map { inOwnDatacenter($0, on: loop) })
-            return .propose(
+            let proposal = HandlerAction.propose(
                 [transaction.encode(request.definitionHeader(loop))],
                 .transaction(operations: body.operations, places: body.places)
             )
+            var trees: [ByteString] = []
+            for case .key(let operation) in body.operations where operation.verb == .deleteTree {
+                trees.append(operation.key)
+            }
+            return try TreeDeletion.guarding(proposal, prefixes: trees, on: loop)
         }
         if let wait = request.wait(for: options.consistency, on: loop) { return wait }
         let read = TransactionRead(body: body, note: readOnly)

@@ -1,0 +1,56 @@
+import Bytes
+import HTTP
+import Platform
+import Replica
+import StateMachine
+
+/// Refuses the deletion of a tree that fits neither on the disk nor into memory. Each deleted row
+/// leaves a mark until the next merge, and on a full disk these marks cannot overflow into files.
+enum TreeDeletion {
+    /// The estimated memory of a mark without its name, and with the longest stored name.
+    private static let markBytes = 48...560
+    /// A large value has a row for each piece, whose marks take this many times less.
+    private static let valueBytesPerMarkByte = 36
+
+    private static let refusal =
+        "disk full: too many keys to delete at once; delete smaller folders, or free some space"
+
+    /// Returns the proposal, or an action that first measures the trees on a worker.
+    static func guarding(
+        _ proposal: HandlerAction,
+        prefixes: [ByteString],
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        guard !prefixes.isEmpty, loop.replica.status.isClusterOutOfSpace else { return proposal }
+        let memory = MemoryBudget.process
+        let bytesMax = memory.share(for: .backlog)
+        let keyCount = try loop.replica.read { view throws(StateError) in try view.summary.keyCount
+        }
+        guard memory.isScarce || keyCount > bytesMax / markBytes.upperBound else { return proposal }
+        return .respondLater { response in
+            response.read { view throws(StateError) in
+                try fits(prefixes, within: bytesMax, in: view)
+            } then: { fits, _ in
+                fits ? proposal : .respond(.text(500, refusal))
+            }
+        }
+    }
+
+    private static func fits(
+        _ prefixes: [ByteString],
+        within bytesMax: Int,
+        in view: borrowing StateView
+    ) throws(StateError) -> Bool {
+        var bytes = 0
+        for prefix in prefixes.map(\.bytes) {
+            try view.forEachKey(prefix: prefix.rawSpan) { entry in
+                let rowBytes = min(markBytes.lowerBound + entry.key.byteCount, markBytes.upperBound)
+                // A lock has a second row, under its session.
+                bytes += entry.session.isEmpty ? rowBytes : 2 * rowBytes
+                bytes += (entry.key.byteCount + entry.valueBytes) / valueBytesPerMarkByte
+                return bytes <= bytesMax ? .next : .stop
+            }
+        }
+        return bytes <= bytesMax
+    }
+}
