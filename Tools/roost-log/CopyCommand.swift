@@ -62,13 +62,21 @@ struct CopyCommand: ParsableCommand {
     }
 
     /// Deletes the copied state if the log no longer continues from it. A server under load may
-    /// compact those entries while a large state is copied, but only if a snapshot covers them;
-    /// with the state, the copy would seem to have a gap.
+    /// compact those entries while a large state is copied; with the state, the copy would seem to
+    /// have a gap.
+    /// - Throws: if no snapshot covers them, as while a server recovers from a full disk.
     static func dropStateBehind(_ path: String) throws -> Bool {
         let copy = try InspectedDirectory(path)
         guard let state = try copy.state?.summary(), let commit = try copy.log.contents().commit,
             LogIndex(state.appliedIndex).next < commit.firstIndex
         else { return false }
+        let covered = try copy.snapshots().compactMap(\.manifest?.index).max() ?? commit.beginning
+        guard covered.next >= commit.firstIndex else {
+            throw InspectionFailure.other(
+                "\(path): the copy is incomplete, because the log moved past its state and its "
+                    + "snapshots; delete it and run this again"
+            )
+        }
         for name in try FileSystem.list("\(path)/state") {
             try FileSystem.remove("\(path)/state/\(name)")
         }

@@ -151,6 +151,17 @@ import Testing
         #expect(try InspectedDirectory(target).divergence?.equalAt == LogIndex(25))
     }
 
+    @Test func `a copy keeps its state and fails if no snapshot reaches its log`() throws {
+        let node = ScratchNode()
+        try node.fill(ScratchNode.entries(1...60), snapshotAt: 40, isCompacted: true)
+        try send("state", of: survivor(logEnds: 20), to: node)
+        try IntegrityMarker(directory: "\(node.path)/state").markClean()
+        let snapshots = try SnapshotStore(directory: "\(node.path)/snapshots")
+        for manifest in try snapshots.list() { try snapshots.remove(manifest) }
+        #expect(throws: InspectionFailure.self) { try CopyCommand.dropStateBehind(node.path) }
+        #expect(FileSystem.exists("\(node.path)/state/data.mdb"))
+    }
+
     /// A server under load, whose log continued while its state was copied.
     @Test func `a copied state that the log does not lead on from is left out`() throws {
         let node = ScratchNode()

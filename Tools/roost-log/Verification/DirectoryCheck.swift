@@ -238,6 +238,9 @@ struct DirectoryCheck {
         let reached = commit.firstIndex.previous...commit.lastIndex
         if let state {
             checkFit(state, commit, reached)
+            if !canRebuildState, !findings.contains(where: { $0.place.hasPrefix("snapshot") }) {
+                report.append(("rebuild", "not possible before the next snapshot; keep the state"))
+            }
         } else if !findings.contains(where: { $0.place == "state" }) {
             guard !canRebuildState else { return }
             let base = newestSnapshot?.index ?? .zero
