@@ -129,7 +129,8 @@ package final class SnapshotWorker {
 
     private func keepRoomIfDue() {
         let now = store.surroundings.now()
-        guard now >= nextRoomCheck else { return }
+        // A copy begins only on a fresh decision.
+        guard now >= nextRoomCheck || copier == nil else { return }
         do throws(StoreError) {
             guard let decision = try decideRoom() else { return }
             try perform(decision)
@@ -144,7 +145,14 @@ package final class SnapshotWorker {
         do { facts = try roomFacts(stateBytes: stateBytes, recorded: recorded) } catch {
             throw StoreError(error)
         }
-        if facts.refusesWrites { facts.canReturnSlots = try store.slots.canReturn() }
+        if facts.isShort { facts.canReturnSlots = try store.slots.canReturn() }
+        let appliedBytes = SnapshotScheduler.appliedBytes(
+            of: facts.log.uncoveredBytes,
+            snapshot: facts.snapshotIndex.rawValue,
+            applied: store.drive { driver, _ in driver.applied.rawValue },
+            last: sharedStatus.current.last
+        )
+        facts.unappliedBytes = facts.log.uncoveredBytes - appliedBytes
         return store.drive { driver, now in driver.decideRoom(facts, recorded: recorded, now: now) }
     }
 
@@ -159,7 +167,8 @@ package final class SnapshotWorker {
             refusesWrites: store.slots.room != .normal
                 || store.drive { driver, _ in driver.isReportedFull },
             isBehind: sharedStatus.current.lag != nil,
-            isRestoring: isRestoring
+            isRestoring: isRestoring,
+            snapshotIndex: recorded.last?.index ?? .zero
         )
     }
 

@@ -35,6 +35,9 @@ package enum StorageLimits {
     static let oldSnapshotLogDivisor = 8
     /// How long a file system may take to count the blocks of a deleted file as free.
     static let roomSettlingMilliseconds: Int64 = 5_000
+    /// How long the log before a new snapshot stays although room is short, for followers and
+    /// backups that are a little behind.
+    static let coveredLogMilliseconds: Int64 = 1_000
     /// Writers are slowed so that the log's headroom lasts at least this long.
     static let headroomMillisecondsMin: Int64 = 2_000
     /// How long `WritePace.slowest` takes to write `snapshotFreeBytesMin`.

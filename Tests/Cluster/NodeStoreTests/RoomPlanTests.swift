@@ -49,6 +49,14 @@ import Testing
         #expect(decide(facts, early).keptFreeBytes >= (200 + 32 - 64) << 20)
     }
 
+    @Test func `a first snapshot waits for an applier that is catching up`() {
+        var facts = facts(free: 300, log: 900)
+        (facts.space.newestBytes, facts.unappliedBytes) = (0, 800 << 20)
+        #expect(decide(facts).delaysCopy && !decide(facts, for: 5_000).delaysCopy)
+        facts.unappliedBytes = 600 << 20
+        #expect(!decide(facts).delaysCopy)
+    }
+
     @Test func `free slots go first, then the older snapshot, then history`() {
         var facts = facts(free: 150, log: 100)
         (facts.space.olderBytes, facts.space.historyBytes) = (200 << 20, 200 << 20)
@@ -59,6 +67,24 @@ import Testing
         #expect(decide(facts).dropsOlderSnapshot && decide(facts, copying).droppedHistoryBytes == 0)
         facts.space.olderBytes = 0
         #expect(decide(facts, copying).droppedHistoryBytes == 82 << 20)
+    }
+
+    @Test func `slots that cannot be returned are no room for a snapshot`() {
+        var facts = facts(free: 150, log: 100)
+        (facts.log.surplusBytes, facts.log.coveredBytes) = (200 << 20, 200 << 20)
+        (facts.space.olderBytes, facts.canReturnSlots) = (200 << 20, false)
+        let decision = decide(facts)
+        #expect(decision.dropsOlderSnapshot && !decision.returnsSlots)
+        #expect(decision.keptFreeBytes == 98 << 20)
+    }
+
+    @Test func `the log before a new snapshot stays a moment, unless writes need its room`() {
+        var facts = facts(free: 150, log: 100)
+        (facts.log.coveredBytes, facts.snapshotIndex) = (300 << 20, LogIndex(7))
+        #expect(!decide(facts).dropsOlderSnapshot && decide(facts).delaysCopy)
+        #expect(decide(facts, for: 1_000).dropsOlderSnapshot)
+        facts.space.freeBytes = 50 << 20
+        #expect(decide(facts).dropsOlderSnapshot)
     }
 
     @Test func `the older snapshot stays if the newest is lost`() {

@@ -70,6 +70,7 @@ final class NodeProcess {
         historyTurns = ProcessHistory(history, on: place, in: run)
         var status = ReplicaStatus(node: host.id, name: "n\(host.id.rawValue)")
         status.divergence = opened.divergence
+        if host.volume.size != nil { status.last = host.log.contents.last.rawValue }
         if run.awaitsProtection { status.protectionKnowledge = .unknown }
         sharedStatus = SharedStatus(status)
         storage = ProcessStorage(

@@ -170,9 +170,11 @@ final class SimulatedLog: NodeLog {
             write.entries.removeAll { $0.index <= contents.last }
         }
         do throws(StoreError) { try log.write(write, wait: wait) } catch {
-            if error.isFatal { underWay = underWay ?? write }
+            // A small disk may fill up between the frames of a long write.
+            if error.isFatal || disk.faults.roomBytes != nil { underWay = underWay ?? write }
             throw error
         }
+        if disk.faults.roomBytes != nil { underWay = nil }
         contents.apply(write)
         follow()
     }

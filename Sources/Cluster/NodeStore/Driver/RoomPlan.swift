@@ -1,3 +1,4 @@
+import Raft
 import RaftStore
 import Replica
 
@@ -13,6 +14,9 @@ struct RoomPlan {
     private var stuckSince: Int64?
     /// Since when the next copy waits for conveniences to go.
     private var waitingSince: Int64?
+    /// The newest recorded snapshot, and until when the log before it should stay.
+    private var newest = (index: LogIndex.zero, keptUntil: Int64.min)
+    private var unapplied = (bytes: 0, since: Int64(0))
 
     mutating func decide(_ facts: RoomFacts, _ progress: SnapshotProgress, now: Int64)
         -> RoomDecision
@@ -33,16 +37,34 @@ struct RoomPlan {
             decision.pace = pace(facts, progress.copy, headroom: headroom, now: now)
         }
         let isFreeing = decision.dropsOlderSnapshot || decision.returnsSlots
-        let waits =
-            (isFreeing || progress.copy != nil) && facts.space.freeBytes < facts.bytesToBegin
+        let isTight = facts.space.freeBytes < facts.stateBytes + facts.space.reserveBytes * 3 / 2
+        let waits = isTight && (isFreeing || progress.copy != nil)
         waitingSince = waits && progress.copy == nil ? waitingSince ?? now : nil
         decision.delaysCopy = waits && !Self.hasSettled(since: waitingSince, now: now)
+        if awaitsApplier(facts, now: now), decision.wantsSnapshot { decision.delaysCopy = true }
         let isStuck =
-            progress.lacksRoom && facts.refusesWrites && facts.sharesDisk && facts.canReturnSlots
+            progress.lacksRoom && facts.refusesWrites && facts.gainsFromLog
             && facts.missingBytes > 0 && facts.wouldFitWithoutLog && !facts.isRestoring
         stuckSince = isStuck ? stuckSince ?? now : nil
         decision.dropsCheckpointedLog = Self.hasSettled(since: stuckSince, now: now)
+        if keepsCoveredLog(facts, now: now) { decision.dropsOlderSnapshot = false }
         return decision
+    }
+
+    /// A snapshot of a state that is still catching up would take more room than it frees.
+    private mutating func awaitsApplier(_ facts: RoomFacts, now: Int64) -> Bool {
+        if unapplied.bytes != facts.unappliedBytes { unapplied = (facts.unappliedBytes, now) }
+        let logBytes = facts.log.uncoveredBytes
+        return unapplied.bytes > max(logBytes / 4, logBytes - facts.stateBytes - facts.marginBytes)
+            && !Self.hasSettled(since: unapplied.since, now: now)
+    }
+
+    private mutating func keepsCoveredLog(_ facts: RoomFacts, now: Int64) -> Bool {
+        if newest.index != facts.snapshotIndex {
+            newest = (facts.snapshotIndex, now + StorageLimits.coveredLogMilliseconds)
+        }
+        let free = min(facts.space.freeBytes, facts.space.logFreeBytes ?? .max)
+        return now < newest.keptUntil && !facts.refusesWrites && free >= facts.marginBytes
     }
 
     private static func hasSettled(since: Int64?, now: Int64) -> Bool {
@@ -54,7 +76,7 @@ struct RoomPlan {
         let space = facts.space
         // A follower that is behind may get the leader's snapshot, and make a state from it.
         let wanted = facts.stateBytes * (facts.isBehind ? 2 : 1) + facts.marginBytes
-        let surplus = facts.sharesDisk ? max(0, facts.log.surplusBytes) : 0
+        let surplus = facts.gainsFromLog ? max(0, facts.log.surplusBytes) : 0
         let isLogDiskShort = space.logFreeBytes.map {
             $0 + facts.log.surplusBytes < facts.log.uncoveredBytes + space.reserveBytes
         }
@@ -106,7 +128,7 @@ struct RoomDecision: Equatable, Sendable {
     /// Whether a snapshot is due, however short the log is by the schedule.
     var wantsSnapshot = false
     var hasRoomForCopy = false
-    /// Whether the next copy waits for the room that is being freed.
+    /// Whether the next copy waits for the room that is being freed, or for the applier.
     var delaysCopy = false
     /// The last resort; see `LogRescue`.
     var dropsCheckpointedLog = false
@@ -141,11 +163,21 @@ struct RoomFacts {
     var canReturnSlots = true
     var isBehind = false
     var isRestoring = false
+    /// The index of the newest recorded snapshot.
+    var snapshotIndex = LogIndex.zero
+    /// The part of the log after that snapshot which the state has not applied.
+    var unappliedBytes = 0
+
+    /// Whether it matters if slots can be returned.
+    var isShort: Bool { refusesWrites || space.freeBytes < 2 * stateBytes + marginBytes }
 
     /// The free space that a copy needs. Deletes alone need only a part of the reserve.
     var bytesToBegin: Int { stateBytes + space.reserveBytes / (refusesWrites ? 4 : 1) }
 
     fileprivate var sharesDisk: Bool { space.logFreeBytes == nil }
+
+    /// Whether a shorter log leaves more room for snapshots.
+    fileprivate var gainsFromLog: Bool { sharesDisk && canReturnSlots }
 
     /// The reserve, and room for the checkpoints of what was written before the log stopped.
     fileprivate var marginBytes: Int { space.reserveBytes * 3 / 2 + stateBytes / 4 }
@@ -156,14 +188,14 @@ struct RoomFacts {
     /// What can be deleted at any time. If the newest snapshot is lost, the older one is needed.
     fileprivate var convenienceBytes: Int {
         guard space.newestBytes > 0 else { return space.historyBytes }
-        return space.historyBytes + space.olderBytes + (sharesDisk ? log.coveredBytes : 0)
+        return space.historyBytes + space.olderBytes + (gainsFromLog ? log.coveredBytes : 0)
     }
 
     /// What a copy lacks even without the history.
     fileprivate var missingBytes: Int { bytesToBegin - space.freeBytes - space.historyBytes }
 
     fileprivate var wouldFitWithoutLog: Bool {
-        let logBytes = sharesDisk ? max(0, log.uncoveredBytes + log.surplusBytes) : 0
+        let logBytes = gainsFromLog ? max(0, log.uncoveredBytes + log.surplusBytes) : 0
         let reserve = missingBytes > 0 ? space.reserveBytes : 0
         return space.freeBytes + convenienceBytes + logBytes >= stateBytes + reserve
     }
@@ -182,12 +214,14 @@ struct RoomFacts {
     /// The room for the rest of this snapshot, and for the one after it, as far as this one does
     /// not free that.
     fileprivate func neededBytes(during copy: SnapshotProgress.Copy?) -> Int {
-        let freed = min(copy?.logBytes ?? .max, log.uncoveredBytes)
+        let freed = gainsFromLog ? min(copy?.logBytes ?? .max, log.uncoveredBytes) : 0
         return rest(of: copy) + max(0, growthBytes - freed) + marginBytes
     }
 
     fileprivate func headroom(leaving bytes: Int) -> Int {
         let ofOwnDisk = space.logFreeBytes.map { $0 + log.coveredBytes - space.reserveBytes / 2 }
-        return (ofOwnDisk ?? space.freeBytes + convenienceBytes - bytes) + log.surplusBytes
+        let growth = space.freeBytes + convenienceBytes - bytes
+        let ofSharedDisk = canReturnSlots ? growth : growth + log.coveredBytes
+        return (ofOwnDisk ?? ofSharedDisk) + log.surplusBytes
     }
 }
