@@ -25,5 +25,5 @@
 /// random faults seldom show.
 package enum SimulationFormat {
     /// The version is raised whenever a seed gives a different run than before.
-    package static let version = 4
+    package static let version = 5
 }
