@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from jute import OP, Closed, Session, buffer, integer, path_watch, set_body
-from multiplexed import Multiplexed
+from multiplexed import SETTINGS, Multiplexed, frame
 from servers import http_get
 from test_agent import Agent
 from test_memory import server_with
@@ -35,10 +35,10 @@ def small(tmp_path):
 def connect():
     """Opens sockets that buffer as little as those of a real network."""
     with contextlib.ExitStack() as stack:
-        def open_socket(address):
+        def open_socket(address, buffer_bytes=16_384):
             connection = stack.enter_context(socket.socket())
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
-            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16_384)
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer_bytes)
             connection.settimeout(SECONDS)
             connection.connect(("127.0.0.1", int(address.rpartition(":")[2])))
             return connection
@@ -106,6 +106,21 @@ def test_silent_readers_yield_and_a_slow_one_does_not(small, connect, protocol):
         slow.received += piece
     healthy.send("getData", path_watch("/large"))
     assert [slow.read(SECONDS).err, healthy.read(SECONDS).err] == [0, 0]
+
+
+def test_a_stream_whose_window_is_on_a_slow_link_does_not_yield(small, connect):
+    """The window fits in the server's socket, so only the kernel sees the progress."""
+    slow = Multiplexed(connect(small.http, buffer_bytes=2_048))
+    slow.socket.sendall(frame(SETTINGS, 0, 0, b"\0\4" + integer(80_000)))
+    slow.send("GET", "/v1/kv/a")
+    assert slow.input.read(1_000)
+    idle, *silent = (Session(connect(small.zookeeper), timeout=40000) for _ in range(51))
+    idle.create("/large", 2 * VALUE)
+    for session in silent:
+        session.send("getData", path_watch("/large"))
+    for _ in range(60):
+        assert idle.silent(0.1) and slow.input.read(1_000)
+    assert all("ZooKeeper" in line for line in small.log().splitlines() if "does not read" in line)
 
 
 def test_a_client_that_sends_everything_before_it_reads_borrows_memory(small, connect):

@@ -35,6 +35,8 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
     private var outbox: [(frame: HTTP2Frame, promise: EventLoopPromise<Void>?)] = []
     private var progress = WriteProgress()
     private var stall = StallWatch()
+    /// When the last ping was sent, and the last one that the client has acknowledged.
+    private var pingedAt = (sent: Int64.min, acknowledged: Int64.min)
     private var state = State.serving
     /// The last stream that a GOAWAY is to name at the end of the turn.
     private var lastServed: HTTP2StreamID?
@@ -119,6 +121,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         case .data(let data):
             receive(data, on: frame.streamID)
             if data.endStream { streams[frame.streamID]?.endRequest() }
+        case .ping(let data, ack: true): pingedAt.acknowledged = Int64(bitPattern: data.integer)
         case .goAway:
             state = .draining
             awaitTurnEnd()
@@ -304,6 +307,17 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         // Other connections may have made room.
         if !postponed.isEmpty { awaitTurnEnd() }
         if isUnread(context.channel, now: now) { drop(.notReading) }
+    }
+
+    /// Whether the client has received all that was written until `time`. If that is unknown, a
+    /// ping finds it out for a later call.
+    func hasDelivered(until time: Int64, now: Int64) -> Bool {
+        if pingedAt.sent < time {
+            pingedAt.sent = now
+            let data = HTTP2PingData(withInteger: UInt64(bitPattern: now))
+            send(.ping(data, ack: false), on: .rootStream)
+        }
+        return pingedAt.acknowledged >= time
     }
 
     private func isUnread(_ channel: any Channel, now: Int64) -> Bool {

@@ -151,8 +151,12 @@ final class HTTP2Stream {
         if hasProgressed || channel?.isWritable == false { stallWatch.reset() }
         if hasProgressed { (hasProgressed, progressedAt) = (false, now) }
         let response = held.countedResponse > 0 ? handler.budget.responses : nil
-        return now - progressedAt > ServingLimits.stalledMillisecondsMax
-            || stallWatch.mustYield(response, download, in: .response, at: 0)
+        if now - progressedAt > ServingLimits.stalledMillisecondsMax { return true }
+        guard response != nil || download != nil else { return false }
+        // While the stream's window may still be on a slow link, the socket's progress counts.
+        let isDelivered = now > progressedAt && handler.hasDelivered(until: progressedAt, now: now)
+        let link = isDelivered ? nil : channel
+        return stallWatch.mustYield(response, download, in: .response, at: 0, on: link)
     }
 
     // MARK: Ending
