@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -146,6 +147,8 @@ def test_large_keys_are_deleted_at_once(cluster, data_bytes, way):
 
 @pytest.mark.long
 def test_two_million_keys_are_deleted_and_a_new_leader_reaps_their_tombstones(cluster):
+    signal.alarm(3600)  # Tombstones live for 15 minutes, which is most of the usual limit of a test.
+
     def change_all(verb, prefix):
         def change(start):
             keys = (f"{prefix}/{number:07}".ljust(100, "x") for number in range(start, start + 64))
