@@ -41,6 +41,11 @@ package final class IdleMemory: Sendable {
         }
     }
 
+    /// Whether the process has room for a burst that cannot wait. Each call measures anew.
+    package static func hasRoomForBurst() -> Bool {
+        anonymousBytes() ?? 0 < MemoryBudget.process.bytes / 8 * ListenerLimits.burstEighths
+    }
+
     private static func anonymousBytes() -> Int? {
         let lines = FileSystem.textIfReadable("/proc/self/status").utf8.split(separator: 0x0a)
         guard let line = lines.first(where: { $0.starts(with: "RssAnon:".utf8) }) else {

@@ -52,6 +52,8 @@ enum ListenerLimits {
 
     /// The memory for the program's code and the kernel's tables, which is never idle.
     static let programBytes = 48 << 20
+    /// A burst of watch events may fill the memory up to this many eighths.
+    static let burstEighths = 5
     /// How long a measurement of the process's memory is used.
     static let measureMilliseconds: Int64 = 20
     /// Larger holders leave a margin of the loans to those of up to `modestBytesMax`.

@@ -511,7 +511,7 @@ extension ZooKeeperConnection: LoopClient {
         let isSent = writes.pipeline.watchFired(event) == .send
         if isSent { write(event) }
         // No later reply is sent, so missed one-shot watches fire when the client reconnects.
-        let hasRoom = output.reserveEvent(pathBytes: event.path.bytes.count, isQueued: !isSent)
+        let hasRoom = output.countEvent(pathBytes: event.path.bytes.count, isQueued: !isSent)
         if !hasRoom { closeWhenSent(.overloaded) }
     }
 

@@ -1,5 +1,6 @@
 import Listeners
 import NIOCore
+import Platform
 
 /// The output for one client: the replies that are being encoded, and the bytes that its channel
 /// has not sent yet.
@@ -66,13 +67,16 @@ final class ClientOutput {
         return cover(adding: 0, limit: limit, canWait: canWait)
     }
 
-    /// Reserves memory for an event. One entry can fire any number of them before the next send.
+    /// Counts the memory of an event. One entry can fire any number of them before the next send.
     /// - Returns: false if there is no room.
-    func reserveEvent(pathBytes: Int, isQueued: Bool) -> Bool {
+    func countEvent(pathBytes: Int, isQueued: Bool) -> Bool {
         let overhead = isQueued ? ZooKeeperLimits.queuedEventBytes + pathBytes : 0
+        let (before, step) = (firedBytes, max(1, loop.limits.unsentBytesMax))
         firedBytes += ZooKeeperLimits.eventHeadBytes + pathBytes + overhead
-        if firedBytes <= loop.limits.unsentBytesMax { return true }
-        return firedBytes <= loop.limits.keeperResponseBytesMax && reserve(bytes: firedBytes)
+        // Events cannot wait for a budget, so only a measured shortage ends the connection.
+        guard firedBytes / step > before / step else { return true }
+        return firedBytes <= MemoryBudget.process.share(for: .backlog)
+            && IdleMemory.hasRoomForBurst()
     }
 
     private func cover(adding bytes: Int, limit: Int, canWait: Bool = true) -> Bool {
