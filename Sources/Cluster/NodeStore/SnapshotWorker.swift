@@ -15,6 +15,8 @@ package final class SnapshotWorker {
     private let volume: any SnapshotVolume
     private var nextRoomCheck = Int64.min
     private var keptFreeBytes = 0
+    /// The size of the state when the copy began.
+    private var expectedBytes = 0
 
     package init(store: RunningStore, volume: any SnapshotVolume, sharedStatus: SharedStatus) {
         (self.store, self.volume, self.sharedStatus) = (store, volume, sharedStatus)
@@ -72,7 +74,7 @@ package final class SnapshotWorker {
         case .lookFor(let manifest): if try !snapshots.has(manifest) { return .missing }
         case .prune(let recorded): try prune(recorded: recorded)
         case .beginCopy(let stateBytes): try beginCopy(stateBytes: stateBytes)
-        case .copy(let bytes): if try copier?.advance(bytesMax: bytes) == true { return .complete }
+        case .copy(let bytes): if try continueCopy(bytesMax: bytes) { return .complete }
         case .flushHistory: store.history.upkeep.flush()
         case .seal: return .sealed(try seal(pace: pace))
         case .publish(let manifest):
@@ -101,12 +103,23 @@ package final class SnapshotWorker {
     private func beginCopy(stateBytes: Int) throws(SnapshotError) {
         // The file comes first, so that nothing is given up for a copy that cannot be written.
         copier = try SnapshotCopier(store.currentState.environment, to: snapshots.copyPath)
+        expectedBytes = stateBytes
         let facts = try roomFacts(stateBytes: stateBytes, recorded: [])
         let missing = facts.bytesToBegin - facts.space.freeBytes
         if missing <= facts.space.historyBytes { dropHistory(byteCount: missing) }
         let space = try volume.measure(recorded: [])
         guard space.freeBytes + space.copiedBytes < facts.bytesToBegin else { return }
         throw .noRoom(path: snapshots.directory, wanted: stateBytes, free: space.freeBytes)
+    }
+
+    /// - Returns: whether the copy has all rows.
+    private func continueCopy(bytesMax: Int) throws(SnapshotError) -> Bool {
+        let facts = try roomFacts(stateBytes: expectedBytes, recorded: store.logMetadata.snapshots)
+        guard facts.hasRoomForStep else {
+            let free = facts.space.freeBytes + facts.space.copiedBytes
+            throw .noRoom(path: snapshots.directory, wanted: expectedBytes, free: free)
+        }
+        return try copier?.advance(bytesMax: bytesMax) == true
     }
 
     private func seal(pace: (Int) -> Void) throws(SnapshotError) -> SnapshotManifest {

@@ -42,6 +42,14 @@ import Testing
         #expect(paces.map(\.pace) == [.reduced, .slow, .slowest])
     }
 
+    /// A copy took the space that a full btrfs had just released for deletes.
+    @Test func `a copy ends before it takes the last free space, unless its rest fits`() {
+        var facts = facts(free: 17, log: 400)
+        #expect(!facts.hasRoomForStep)
+        facts.space.copiedBytes = 195 << 20
+        #expect(facts.hasRoomForStep)
+    }
+
     @Test func `a first snapshot keeps room for the second`() {
         var facts = facts(free: 900, log: 400)
         facts.space.newestBytes = 0

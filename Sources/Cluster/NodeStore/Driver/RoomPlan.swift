@@ -174,6 +174,13 @@ struct RoomFacts {
     /// The free space that a copy needs. Deletes alone need only a part of the reserve.
     var bytesToBegin: Int { stateBytes + space.reserveBytes / (refusesWrites ? 4 : 1) }
 
+    /// Whether a copy may take its next step. If another program fills the disk meanwhile, the copy
+    /// must not use up the room of deletes before it fails.
+    var hasRoomForStep: Bool {
+        let rest = min(stateBytes - space.copiedBytes, space.reserveBytes * 3 / 4)
+        return space.freeBytes + convenienceBytes >= rest + space.reserveBytes / 6
+    }
+
     fileprivate var sharesDisk: Bool { space.logFreeBytes == nil }
 
     /// Whether a shorter log leaves more room for snapshots.

@@ -24,7 +24,8 @@ enum TreeDeletion {
         guard !prefixes.isEmpty, loop.replica.status.isClusterOutOfSpace else { return proposal }
         let memory = MemoryBudget.process
         let bytesMax = memory.share(for: .backlog)
-        let keyCount = try loop.replica.read { view throws(StateError) in try view.summary.keyCount
+        let keyCount = try loop.replica.read { view throws(StateError) in
+            try view.summary.keyCount
         }
         guard memory.isScarce || keyCount > bytesMax / markBytes.upperBound else { return proposal }
         return .respondLater { response in
