@@ -21,6 +21,7 @@ RESCUE = "dropping the log that the verified state covers"
 @contextlib.contextmanager
 def failing_snapshots(server):
     folder = server.data / "snapshots"
+    (folder / "copy.tmp").touch()  # It cannot be deleted now, which must not prevent a start.
     subprocess.run(["mount", "--bind", "-o", "ro", folder, folder], check=True)
     try:
         yield
@@ -54,6 +55,8 @@ def test_writes_resume_after_snapshots_have_failed(launch, memory_disk, is_room_
             take_every_block(place)
             subprocess.run(["truncate", "--size=-8M", place / "ballast"], check=True)
             server.start()
+            # The log may still have free slots, and is given up only once writes are refused.
+            assert not overwrites(server, 320)
     eventually(lambda: "created snapshot" in server.log(), 60, "a snapshot")
     eventually(lambda: overwrites(server, 40), 60, "writes resume", pause=0.2)
     eventually(lambda: not problems(server) & {"snapshots-failing", "disk-full"}, 20, "the problems end")

@@ -19,6 +19,8 @@ package struct OpenedStore {
         package var lastApplied: AppliedPosition?
         /// The highest level that this node can apply. The simulator also plays older versions.
         package var levelMax = ClusterLevel.newest
+        /// Gets the error if temporary files cannot be deleted, which does not prevent a start.
+        package var reportLeftovers: (SnapshotError) -> Void = { _ in }
 
         package init(
             node: NodeID,
@@ -51,7 +53,7 @@ package struct OpenedStore {
         willInstall: (SnapshotManifest) -> Void = { _ in },
         found: (StateDirectory) throws(StoreError) -> Void
     ) throws(StoreError) -> OpenedStore {
-        try removeLeftovers(of: sources.snapshots, hasState: false)
+        removeLeftovers(of: sources, hasState: false)
         let wasCorrupt = try DivergenceMarker(directory: sources.statePath).read() != nil
         var state = try openState(sources)
         while true {
@@ -86,11 +88,9 @@ package struct OpenedStore {
         return try .open(sources.statePath, sources: rebuild, settings: sources.settings)
     }
 
-    private static func removeLeftovers(of snapshots: SnapshotStore, hasState: Bool)
-        throws(StoreError)
-    {
-        do { try snapshots.removeLeftovers(hasState: hasState) } catch {
-            throw .database("\(snapshots.directory): \(error)")
+    private static func removeLeftovers(of sources: Sources, hasState: Bool) {
+        do { try sources.snapshots.removeLeftovers(hasState: hasState) } catch {
+            sources.reportLeftovers(error)
         }
     }
 
@@ -149,7 +149,7 @@ package struct OpenedStore {
                     + "\(held.rawValue) in the log; part of the data directory was replaced"
             )
         }
-        try Self.removeLeftovers(of: sources.snapshots, hasState: true)
+        Self.removeLeftovers(of: sources, hasState: true)
     }
 
     /// What Raft starts with. An entry that was applied before this start counts as committed.

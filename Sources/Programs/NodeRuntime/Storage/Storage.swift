@@ -67,6 +67,9 @@ package struct Storage {
             settings: Self.stateSettings(for: log)
         )
         sources.lastApplied = lastApplied
+        sources.reportLeftovers = {
+            logger.warning("failed to delete an unfinished snapshot: \($0)")
+        }
         opened = try OpenedStore.open(sources) { covering in
             logger.notice(
                 "installing the snapshot that precedes the log",
