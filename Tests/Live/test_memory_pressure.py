@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from jute import OP, Closed, Session, buffer, integer, path_watch, set_body
+from jute import OP, Closed, Session, buffer, create_body, integer, path_watch, set_body
 from multiplexed import SETTINGS, Multiplexed, frame
 from servers import http_get
 from test_agent import Agent
@@ -145,3 +145,16 @@ def test_watches_borrow_memory_but_leave_enough_for_a_burst(small):
     assert 16 < sum(keeps_watches(session, number) for number, session in enumerate(sessions)) < 45
     with ThreadPoolExecutor(16) as pool:
         assert set(pool.map(put, [small] * 100)) == {200}
+
+
+def test_a_watcher_gets_all_events_of_a_large_entry_while_memory_is_free(small):
+    """A fixed share of the memory once ended it after 34,000 events."""
+    owner, count = Session(small.zookeeper, timeout=40000), 40_000
+    for start in range(0, count, 1_000):
+        paths = [f"/a/{number}".ljust(90, "x") for number in range(start, start + 1_000)]
+        owner.send_together("create", [create_body(path, flags=1) for path in paths])
+        assert {owner.read(60).err for _ in paths} == {0}
+    watcher = Session(small.zookeeper, timeout=40000)
+    watcher.add_watch("/a", 1)
+    owner.send("closeSession")
+    assert len({watcher.next_event(60) for _ in range(count)}) == count
