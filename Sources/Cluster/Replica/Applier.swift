@@ -26,8 +26,6 @@ package final class Applier {
     private var restore: (staging: Staging, since: Int64)?
 
     package private(set) var applied: LogIndex
-    /// The views for each event loop's `ReadPoint`s.
-    private var views: [ViewSeries]
 
     /// - Parameter processorClock: the processor time of the calling thread, in microseconds.
     package init(
@@ -41,7 +39,6 @@ package final class Applier {
     ) throws(ReplicaError) {
         self.machine = machine
         self.loops = loops
-        views = loops.map { _ in ViewSeries() }
         self.limits = limits
         self.history = history
         self.processorClock = processorClock
@@ -187,7 +184,7 @@ package final class Applier {
     private func announceReadPoint(before write: Origin) throws(ReplicaError) {
         let loop = Int(write.loop)
         do throws(LMDBError) {
-            let point = try ReadPoint(before: write, in: reading.source, series: &views[loop])
+            let point = try ReadPoint(before: write, in: reading.source)
             loops[loop].announce(LoopEvent(transaction: lastTransaction, body: .readPoint(point)))
         } catch { throw .state(.storage(error)) }
     }

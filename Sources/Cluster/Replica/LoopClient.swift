@@ -28,9 +28,9 @@ package protocol LoopClient: AnyObject {
     /// it.
     func stateRestored()
     /// The next entry is a write that was proposed with `ReplicaHandle.proposeBehindRead`. During
-    /// this call the handle reads the state just before that write, unless `hasState` is false.
+    /// this call the handle reads the state just before that write.
     /// The connection may read and set watches, but must not propose or send.
-    func willApply(tag: UInt32, hasState: Bool)
+    func willApply(tag: UInt32)
 }
 
 extension LoopClient {
@@ -39,5 +39,5 @@ extension LoopClient {
     package func applied(extraSteps: Int) -> ShareID? { nil }
     package func turnEnded() {}
     package func stateRestored() {}
-    package func willApply(tag: UInt32, hasState: Bool) {}
+    package func willApply(tag: UInt32) {}
 }

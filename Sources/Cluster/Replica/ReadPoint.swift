@@ -7,19 +7,11 @@ package import LMDB
 /// its transaction before such a write, and sends the loop a view among the other events.
 package struct ReadPoint: Sendable {
     let write: Origin
-    /// The view, or nil if LMDB had no reader slot left.
-    let view: ViewSeries.View?
+    let view: HeldView
 
-    package init(
-        before write: Origin,
-        in source: StateSource,
-        series: inout ViewSeries
-    ) throws(LMDBError) {
+    package init(before write: Origin, in source: StateSource) throws(LMDBError) {
         self.write = write
-        do { view = try series.take(of: source.environment) } catch {
-            guard case .readersFull = error else { throw error }
-            view = nil
-        }
+        view = try HeldView(source.environment)
     }
 }
 

@@ -70,7 +70,7 @@ package final class ReplicaHandle {
     private var protectionIndex: UInt64 = 0
     private var isProtectionConfirmed = false
     /// The view that is read in place of the open one while a `ReadPoint` is delivered.
-    private var pastView: ViewSeries.View?
+    private var pastView: HeldView?
 
     /// - Parameter scheduleFlush: makes the loop call `flushOutgoing` at the end of its turn.
     package init(
@@ -388,8 +388,7 @@ package final class ReplicaHandle {
         case .delivery(let batch, let origins): deliver(batch, origins)
         case .readPoint(let point):
             pastView = point.view
-            slots.client(of: point.write)?
-                .willApply(tag: point.write.tag, hasState: point.view != nil)
+            slots.client(of: point.write)?.willApply(tag: point.write.tag)
             pastView = nil
         case .barrier(let index, let origins):
             for origin in origins { complete(origin, .barrier(index: index)) }

@@ -50,6 +50,9 @@ public enum LMDBError: Error, Hashable, Sendable {
         case MDB_MAP_FULL: self = .mapFull(operation)
         case ENOSPC, EDQUOT: self = .diskFull(operation)
         case MDB_CORRUPTED, MDB_PAGE_NOTFOUND: self = .corrupted(operation)
+        // Another reader of a shared view has met a damaged page.
+        case MDB_BAD_TXN where [.get, .cursor, .statistics].contains(operation):
+            self = .corrupted(operation)
         case MDB_KEYEXIST: self = .keyExists(operation)
         case MDB_READERS_FULL: self = .readersFull(operation)
         case EAGAIN where operation == .begin, EACCES where operation == .begin:

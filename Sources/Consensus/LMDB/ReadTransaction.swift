@@ -1,28 +1,55 @@
 internal import CLMDB
 internal import Synchronization
 
-/// Reads one view. Keep one per owner and `renew` it, which needs no allocation and no lock.
-/// While it is active, pages of its view cannot be reused, so hold it no longer than one
-/// response.
+/// Reads one view. Keep one per owner and `renew` it, which needs no allocation. While it is
+/// active, pages of its view cannot be reused, so hold it no longer than one response.
+///
+/// In a buffered environment it borrows the buffer's view of the file. Opening a view of its own
+/// would write to LMDB's mapped lock file, and wait for as long as that file system is frozen.
 ///
 /// `@unchecked Sendable`: the environment is `MDB_NOTLS`, so a read transaction is bound to its
 /// handle and not to a thread, and the value is unique (`~Copyable`), so only one thread at a time
 /// uses it. `layers` point to constant memory that `moment` holds.
 @safe
 public struct ReadTransaction: ~Copyable, @unchecked Sendable {
-    let handle: OpaquePointer
+    private(set) var handle: OpaquePointer
     /// Keeps the environment open.
     public let environment: Environment
     /// Whether it holds a view.
     public private(set) var isActive = true
-    /// Whether LMDB has freed the handle.
-    private var isFinished = false
+    /// False if the handle is borrowed, or LMDB has freed it.
+    private var ownsHandle: Bool
+    /// The owner of a borrowed handle.
+    private var fileView: HeldView?
     /// The overlay's rows as of the view.
     private var moment: Moment?
     private(set) var layers: Layers
 
     /// Opens the newest view.
     public init(_ environment: Environment) throws(LMDBError) {
+        let shared = environment.buffer?.newestView
+        let handle: OpaquePointer
+        var moment = shared?.moment
+        if let shared {
+            unsafe handle = shared.file.transaction.handle
+        } else {
+            unsafe handle = try Self.makeHandle(environment)
+            do throws(LMDBError) { moment = try unsafe Self.openNewest(handle, environment) } catch
+            {
+                unsafe mdb_txn_abort(handle)
+                throw error
+            }
+        }
+        unsafe self.handle = handle
+        self.environment = environment
+        self.moment = moment
+        ownsHandle = shared == nil
+        fileView = shared?.file
+        layers = moment?.layers ?? Layers()
+    }
+
+    /// Takes a reader slot, without a view.
+    private static func makeHandle(_ environment: Environment) throws(LMDBError) -> OpaquePointer {
         var begun: OpaquePointer?
         let flags = UInt32(MDB_RDONLY)
         let code = Environment.outlastingFailedCommit {
@@ -31,51 +58,46 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
         try check(code, .begin)
         guard let handle = unsafe begun else { throw .other(.begin, code: 0) }
         unsafe mdb_txn_reset(handle)
-        let moment: Moment?
-        do throws(LMDBError) { moment = try unsafe Self.openNewest(handle, environment) } catch {
-            unsafe mdb_txn_abort(handle)
-            throw error
-        }
-        unsafe self.handle = handle
-        self.environment = environment
-        self.moment = moment
-        layers = moment?.layers ?? Layers()
+        return unsafe handle
     }
 
     deinit {
-        if !isFinished { unsafe mdb_txn_abort(handle) }
+        if ownsHandle { unsafe mdb_txn_abort(handle) }
     }
 
     /// Releases the view and keeps the reader slot.
     public mutating func reset() {
         guard isActive else { return }
-        unsafe mdb_txn_reset(handle)
-        (isActive, moment) = (false, nil)
+        if ownsHandle { unsafe mdb_txn_reset(handle) }
+        (isActive, moment, fileView) = (false, nil, nil)
     }
 
     /// Changes to the newest view.
     public mutating func renew() throws(LMDBError) {
         reset()
-        moment = try unsafe Self.openNewest(handle, environment)
+        if let shared = environment.buffer?.newestView {
+            unsafe handle = shared.file.transaction.handle
+            (moment, fileView) = (shared.moment, shared.file)
+        } else {
+            moment = try unsafe Self.openNewest(handle, environment)
+        }
         layers = moment?.layers ?? Layers()
         isActive = true
     }
 
     /// Opens the newest view of the file, with a handle that was reset.
-    /// - Returns: the overlay's rows that belong to it.
+    /// - Returns: the runs of that view, if the environment shows them.
     private static func openNewest(
         _ handle: OpaquePointer,
         _ environment: Environment
     ) throws(LMDBError) -> Moment? {
-        var moment: Moment?
         for attempt in 0..<renewalsMax {
             if attempt > 0 { unsafe mdb_txn_reset(handle) }
             let commitCount = environment.commitCount.value
-            moment = environment.buffer?.moment
             try check(Environment.outlastingFailedCommit { unsafe mdb_txn_renew(handle) }, .renew)
             if try unsafe isWhole(handle, environment, commitCountBefore: commitCount) { break }
         }
-        guard case .runs(let table) = environment.overlay else { return moment }
+        guard case .runs(let table) = environment.overlay else { return nil }
         let file = unsafe Reader(handle, layers: Layers(), of: environment)
         return try table.moment(file, id: UInt64(unsafe mdb_txn_id(handle)))
     }
@@ -83,8 +105,6 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
     /// Whether the view is consistent. LMDB reads the newest transaction's number, then its meta
     /// page, which the second commit after it overwrites: the data would be too new, or torn. If no
     /// commit has ended meanwhile, the overwriting one has not begun.
-    ///
-    /// Nor has a layer been frozen then, so the moment's layers hide all that merges have changed.
     private static func isWhole(
         _ handle: OpaquePointer,
         _ environment: Environment,
@@ -105,7 +125,8 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
 
     /// Commits the transaction, which makes table handles opened in it valid for others.
     consuming func finishKeepingTables() throws(LMDBError) {
-        isFinished = true
+        precondition(ownsHandle, "a buffered environment opens no tables")
+        ownsHandle = false
         try check(unsafe mdb_txn_commit(handle), .table)
     }
 }

@@ -35,15 +35,6 @@ package struct CopyPosition: Hashable, Sendable {
     }
 }
 
-/// One view of an environment, whose pages are not reused while this exists.
-package final class HeldView: Sendable {
-    package let transaction: ReadTransaction
-
-    package init(_ environment: Environment) throws(LMDBError) {
-        transaction = try ReadTransaction(environment)
-    }
-}
-
 /// The rows that write transactions change while an environment is copied in many short read
 /// transactions. One long transaction would keep LMDB from reusing any page that is freed
 /// meanwhile, so that the file grows by several pages for each write.

@@ -26,8 +26,8 @@ public struct WriteTransaction: ~Copyable {
 
     /// Waits until no other write transaction is open.
     public init(_ environment: Environment) throws(LMDBError) {
-        if let buffer = environment.buffer, let file = environment.file {
-            let buffered = try buffer.begin(over: file)
+        if let buffer = environment.buffer {
+            let buffered = buffer.begin()
             unsafe handle = buffered.fileHandle
             self.buffered = buffered
         } else {

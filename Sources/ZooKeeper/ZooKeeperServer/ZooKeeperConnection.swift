@@ -528,13 +528,12 @@ extension ZooKeeperConnection: LoopClient {
         }
     }
 
-    func willApply(tag: UInt32, hasState: Bool) {
+    func willApply(tag: UInt32) {
         replica.wantsFlush(client.slot)
         deliverDeferred()
         defer { client.viewEnded() }
         let pipeline = writes.pipeline
         guard pipeline.firstTag != tag else { return }
-        guard hasState else { return abandonReads(.overloaded) }
         guard pipeline.isSettled(before: tag) else { return abandonReads(pipeline.lossReason) }
         while !pipeline.isEmpty, pipeline.firstTag != tag {
             if pipeline.isReadFirst {

@@ -21,7 +21,6 @@ package final class VirtualReplica {
     private let inbox: LoopInbox
     private let outbox: Mailbox<ReplicaInput>
     private let time: Time
-    private var views = ViewSeries()
     private var historyWriter: HistoryWriter?
     /// The index of the last committed entry.
     package private(set) var index: UInt64 = 0
@@ -223,7 +222,7 @@ package final class VirtualReplica {
         }
         for part in BatchPart.divide(entryCount: payloads.count, origins: origins) {
             if let write = part.writeBehindRead {
-                let point = try ReadPoint(before: write, in: port.stateSource, series: &views)
+                let point = try ReadPoint(before: write, in: port.stateSource)
                 inbox.announce(LoopEvent(transaction: 0, body: .readPoint(point)))
             }
             if !part.range.isEmpty { try apply(payloads[part.range].map(entry), part.origins) }

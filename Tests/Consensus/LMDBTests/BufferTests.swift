@@ -38,13 +38,12 @@ import Testing
         try writing.commit()
     }
 
-    @Test func `a series has more views than reader slots, and outlasts merges`() throws {
+    @Test func `a buffer has more views than reader slots, which outlast merges`() throws {
         let (checkpointer, table) = try open()
-        var series = ViewSeries()
-        var views: [ViewSeries.View] = []
+        var views: [HeldView] = []
         for number in 0..<200 {
             try Self.set(number..<number + 1, to: [1], in: table, of: checkpointer.environment)
-            views.append(try series.take(of: checkpointer.environment))
+            views.append(try HeldView(checkpointer.environment))
             if number % 50 == 10 { try checkpointer.beginMerge() }
             if number % 50 == 20 { _ = try checkpointer.mergeAll(bytesPerStep: 64 << 10) }
         }
@@ -68,6 +67,7 @@ import Testing
         var staging = try WriteTransaction(file)
         for key in keys { try staging.put(key.rawSpan, row.rawSpan, in: tables[1], append: true) }
         try staging.commit()
+        try checkpointer.shareNewestView()
         var writing = try WriteTransaction(checkpointer.environment)
         try writing.removeAll(in: tables[0])
         for key in keys {

@@ -6,8 +6,9 @@ import RaftStore
 /// The mutants that change a state's file behind its checkpointer.
 extension Mutant {
     /// Call after a merge has ended.
-    func spoilFile(_ file: Environment) throws {
+    func spoilFile(of checkpointer: Checkpointer) throws {
         guard self == .losesMergedRow || self == .keepsDeletedRow else { return }
+        let file = checkpointer.file
         let table = try file.openTables(["znodes"], create: false)[0]
         var writing = try WriteTransaction(file)
         let last = try writing.reader.highestKey(in: table)
@@ -21,6 +22,7 @@ extension Mutant {
             try writing.put(sibling.rawSpan, value.rawSpan, in: table)
         }
         try writing.commit()
+        try checkpointer.shareNewestView()
     }
 
     /// Call before a process opens the state. Leaves a record without runs, and with the right

@@ -57,7 +57,7 @@ final class ProcessCheckpoints: FileJobPerformer {
         case .install: try host.spoilLevel(of: file.state, by: run.mutant)
         case .advance where wasMerging && !checkpointer.isMerging:
             run.tally.merges += 1
-            try run.mutant?.spoilFile(checkpointer.file)
+            try run.mutant?.spoilFile(of: checkpointer)
         default: break
         }
         return outcome

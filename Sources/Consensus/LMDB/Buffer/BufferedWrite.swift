@@ -11,8 +11,8 @@ final class BufferedWrite {
     private let frozen: Layer
     private var draft: LayerDraft
     private var savepoint: LayerDraft.Savepoint?
-    /// The view of the file below the layers; nil once the transaction has ended.
-    private var file: ReadTransaction?
+    /// The view of the file below the layers.
+    private let file: HeldView
     /// LMDB's handle of `file`.
     let fileHandle: OpaquePointer
 
@@ -20,14 +20,14 @@ final class BufferedWrite {
         to buffer: ChangeBuffer,
         after before: Moment,
         draft: LayerDraft,
-        file: consuming ReadTransaction
+        file: HeldView
     ) {
         self.buffer = buffer
         self.before = before
         self.draft = draft
         frozen = before.layers.frozen
-        unsafe fileHandle = file.handle
-        self.file = consume file
+        unsafe fileHandle = file.transaction.handle
+        self.file = file
     }
 
     var id: UInt64 { before.id + 1 }
@@ -36,7 +36,7 @@ final class BufferedWrite {
     func commit() { buffer.commit(draft, after: before) }
 
     /// Releases the write lock. Call this once, after `commit` or instead of it.
-    func end() { buffer.end(file.take()) }
+    func end() { buffer.end() }
 
     func put(_ key: RawSpan, _ value: RawSpan, in table: Table) throws(LMDBError) {
         try Self.check(key)

@@ -49,7 +49,7 @@ struct Layers {
 /// state is used only under `writeLock`.
 @safe
 final class ChangeBuffer: @unchecked Sendable {
-    private let newest: Mutex<Moment>
+    private let newest: Mutex<(moment: Moment, file: HeldView)>
     /// The lock is held for a whole transaction, so a `Mutex` with its closure cannot be used.
     private let writeLock: UnsafeMutablePointer<pthread_mutex_t>
     let options: BufferOptions
@@ -59,16 +59,16 @@ final class ChangeBuffer: @unchecked Sendable {
     /// `retired` that can be reused once no reader holds that moment or an older one.
     private var earlier: [(moment: Moment, retiredCount: Int)] = []
     private var retired: [RowNode] = []
-    /// The writer's view of the file, between two transactions.
-    private var fileReading: ReadTransaction?
 
-    convenience init(frozen: OwnedLayer?, options: BufferOptions) throws(LMDBError) {
+    convenience init(frozen: OwnedLayer?, over file: HeldView, options: BufferOptions)
+        throws(LMDBError)
+    {
         let first = Moment(id: 1, active: try OwnedLayer(options), frozen: frozen)
-        self.init(first, options: options)
+        self.init(first, over: file, options: options)
     }
 
-    private init(_ first: Moment, options: BufferOptions) {
-        newest = Mutex(first)
+    private init(_ first: Moment, over file: HeldView, options: BufferOptions) {
+        newest = Mutex((first, file))
         self.options = options
         unsafe writeLock = .allocate(capacity: 1)
         unsafe pthread_mutex_init(writeLock, nil)
@@ -79,28 +79,19 @@ final class ChangeBuffer: @unchecked Sendable {
         unsafe writeLock.deallocate()
     }
 
-    var moment: Moment { newest.withLock { $0 } }
+    var moment: Moment { newest.withLock { $0.moment } }
+
+    /// The newest moment, and the view of the file below it, which all readers share.
+    var newestView: (moment: Moment, file: HeldView) { newest.withLock { $0 } }
 
     // MARK: Transactions
 
     /// Takes the write lock, which `end` releases.
-    func begin(over file: Environment) throws(LMDBError) -> BufferedWrite {
+    func begin() -> BufferedWrite {
         unsafe pthread_mutex_lock(writeLock)
-        do throws(LMDBError) {
-            let before = moment
-            let reading = try read(file)
-            isWriting.store(true, ordering: .relaxed)
-            return BufferedWrite(to: self, after: before, draft: makeDraft(before), file: reading)
-        } catch {
-            unsafe pthread_mutex_unlock(writeLock)
-            throw error
-        }
-    }
-
-    private func read(_ file: Environment) throws(LMDBError) -> ReadTransaction {
-        guard var kept = fileReading.take() else { return try ReadTransaction(file) }
-        try kept.renew()
-        return kept
+        let (before, file) = newestView
+        isWriting.store(true, ordering: .relaxed)
+        return BufferedWrite(to: self, after: before, draft: makeDraft(before), file: file)
     }
 
     /// Publishes a transaction's changes; the write lock is held.
@@ -110,9 +101,7 @@ final class ChangeBuffer: @unchecked Sendable {
         publish(next, retiredCount: draft.retired.count)
     }
 
-    func end(_ file: consuming ReadTransaction?) {
-        file?.reset()
-        fileReading = file
+    func end() {
         isWriting.store(false, ordering: .relaxed)
         unsafe pthread_mutex_unlock(writeLock)
     }
@@ -125,7 +114,7 @@ final class ChangeBuffer: @unchecked Sendable {
     }
 
     private func publish(_ next: Moment, retiredCount: Int) {
-        earlier.append((newest.withLock { exchange(&$0, with: next) }, retiredCount))
+        earlier.append((newest.withLock { exchange(&$0.moment, with: next) }, retiredCount))
     }
 
     /// Returns to the arena the nodes that no reader can reach. New readers get only the newest
@@ -144,6 +133,10 @@ final class ChangeBuffer: @unchecked Sendable {
     }
 
     // MARK: Checkpoints
+
+    /// Gives new readers a newer view of the file. The frozen layer hides all that a merge changes.
+    /// - Returns: the previous view.
+    func share(_ file: HeldView) -> HeldView { newest.withLock { exchange(&$0.file, with: file) } }
 
     private func betweenWrites<Result>(
         _ body: () throws(LMDBError) -> Result
@@ -184,7 +177,7 @@ final class ChangeBuffer: @unchecked Sendable {
         }
     }
 
-    /// Drops the frozen layer. Call this once the file has all of that layer's rows.
+    /// Drops the frozen layer. Call this once the shared view has all of that layer's rows.
     func dropFrozen() throws(LMDBError) {
         try betweenWrites {
             let last = moment
@@ -197,9 +190,9 @@ final class ChangeBuffer: @unchecked Sendable {
 
     /// Returns a buffer that continues from the newest moment, over a file with the same rows. This
     /// buffer stays readable, but must not be written to.
-    func handOver() throws(LMDBError) -> ChangeBuffer {
+    func handOver(to file: HeldView) throws(LMDBError) -> ChangeBuffer {
         try betweenWrites {
-            let next = ChangeBuffer(moment, options: options)
+            let next = ChangeBuffer(moment, over: file, options: options)
             swap(&next.earlier, &earlier)
             swap(&next.retired, &retired)
             return next

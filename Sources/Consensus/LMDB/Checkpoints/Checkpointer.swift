@@ -38,6 +38,8 @@ package final class Checkpointer {
     }
 
     private static let freeListAttemptsMax = 10
+    /// Each view takes a reader slot, so beyond this count only the end of a merge opens one.
+    private static let earlierViewsMax = 64
 
     private let buffer: ChangeBuffer
     private let table: CheckpointTable
@@ -51,6 +53,8 @@ package final class Checkpointer {
     private var mayHaveGarbage = true
     /// Arenas of merged layers. Unmapping one takes milliseconds, which no reader should spend.
     private var spent: [RowArena] = []
+    /// Views that readers still use. Closing one writes to the lock file, which no reader may do.
+    private var earlierViews: [HeldView] = []
 
     /// - Parameters:
     ///   - file: must not have opened a table yet.
@@ -74,7 +78,8 @@ package final class Checkpointer {
         let frozen = try table.load(record.pieces, reading.reader, options: options)
         self.file = file
         self.table = table
-        buffer = try ChangeBuffer(frozen: frozen, options: options)
+        let view = try HeldView(sharing: table.tables, of: file)
+        buffer = try ChangeBuffer(frozen: frozen, over: view, options: options)
         environment = Environment(over: file, tables: table.tables, overlay: .buffer(buffer))
         durableID = buffer.moment.id
         map = try file.mapAddresses()
@@ -96,7 +101,7 @@ package final class Checkpointer {
         self.file = file
         self.table = table
         map = try file.mapAddresses()
-        buffer = try old.buffer.handOver()
+        buffer = try old.buffer.handOver(to: HeldView(sharing: table.tables, of: file))
         environment = Environment(over: file, tables: table.tables, overlay: .buffer(buffer))
         (durableID, labelRow, record) = (old.durableID, old.labelRow, old.record)
         (run, merge) = (old.run, old.merge)
@@ -139,8 +144,6 @@ package final class Checkpointer {
     package func beginMerge() throws(LMDBError) {
         let isWhole = run != nil || merge != nil
         let moment = try buffer.freeze(tables: table.tables.map(\.table))
-        // A reader that has an earlier moment must not open the file after the next commit.
-        file.commitCount.increment()
         guard let frozen = moment.frozen else { preconditionFailure("a layer was frozen") }
         if let dropped = merge { spent.append(dropped.walk.owned.arena) }
         if run != nil { mayHaveGarbage = true }
@@ -224,7 +227,7 @@ package final class Checkpointer {
     private func save(_ before: Run, bytesMax: Int) throws(LMDBError) {
         var (run, record) = (before, record)
         let stream = run.walk.encode(bytesMax: bytesMax, isWhole: run.isWhole)
-        var writing = try WriteTransaction(file)
+        var writing = try beginWriting()
         run.nextPiece = try table.put(stream: stream.rawSpan, from: run.nextPiece, &writing)
         if run.walk.isAtEnd {
             record.pieces = record.pieces.lowerBound..<run.nextPiece
@@ -243,11 +246,12 @@ package final class Checkpointer {
 
     private func advance(_ before: Merge, bytesMax: Int) throws(LMDBError) {
         var (merge, record) = (before, record)
-        var writing = try WriteTransaction(file)
+        var writing = try beginWriting()
         try merge.walk.merge(bytesMax: bytesMax, into: &writing, sums: &record.sums, map: map)
         if merge.walk.isAtEnd { record.pieces = merge.endPiece..<record.pieces.upperBound }
         try commit(writing, with: record)
         guard merge.walk.isAtEnd else { return self.merge = merge }
+        try shareNewestView()
         try buffer.dropFrozen()
         spent.append(merge.walk.owned.arena)
         self.merge = nil
@@ -257,7 +261,7 @@ package final class Checkpointer {
     /// Deletes some pieces that belong to no complete run.
     /// - Returns: false if there were none.
     private func collectGarbage(bytesMax: Int) throws(LMDBError) -> Bool {
-        var writing = try WriteTransaction(file)
+        var writing = try beginWriting()
         // Freeing a page writes 8 bytes, but reads its header.
         let countMax = max(1, min(bytesMax / 256, 4_096))
         let garbage = try table.keys(outside: record.pieces, countMax: countMax, writing.reader)
@@ -281,13 +285,33 @@ package final class Checkpointer {
             throw error
         }
         self.record = record
+        if earlierViews.count < Self.earlierViewsMax { try shareNewestView() }
+    }
+
+    private func beginWriting() throws(LMDBError) -> WriteTransaction {
+        closeUnusedViews()
+        return try WriteTransaction(file)
+    }
+
+    /// Lets the readers of `environment` see the file's last commit.
+    package func shareNewestView() throws(LMDBError) {
+        earlierViews.append(buffer.share(try HeldView(sharing: table.tables, of: file)))
+        closeUnusedViews()
+    }
+
+    private func closeUnusedViews() {
+        for place in earlierViews.indices.reversed()
+        where isKnownUniquelyReferenced(&earlierViews[place]) {
+            earlierViews.remove(at: place)
+        }
     }
 
     /// Stores the sums, which the first scan of a file has found.
-    package func storeSums() throws(LMDBError) { try commit(WriteTransaction(file), with: record) }
+    package func storeSums() throws(LMDBError) { try commit(beginWriting(), with: record) }
 
-    /// Frees the memory of merged layers that no reader holds any more.
+    /// Frees the merged layers and the views that no reader holds any more.
     package func releaseMemory() throws(LMDBError) {
+        closeUnusedViews()
         guard !spent.isEmpty else { return }
         try buffer.releaseEarlierMoments()
         for place in spent.indices.reversed() where isKnownUniquelyReferenced(&spent[place]) {
@@ -316,7 +340,7 @@ package final class Checkpointer {
     /// Removes the checkpoints' table after `mergeAll`, leaving a plain file. No step may follow.
     package func removeTable() throws(LMDBError) {
         precondition(run == nil && merge == nil, "the tables have all rows")
-        var writing = try WriteTransaction(file)
+        var writing = try beginWriting()
         try writing.remove(table.table)
         try writing.commit()
     }

@@ -5,7 +5,7 @@ internal import Platform
 /// it. Readers of the old file then pin no pages, and detect that by a changed `identity`.
 struct LockFile {
     /// LMDB takes the number of readers from the file's size. This size gives 510 slots, which are
-    /// needed because each of up to 64 event loops may hold several views.
+    /// needed because slow readers keep earlier views open, and inspectors take slots too.
     private static let byteCount = 32 << 10
     private let directory: String
     private var path: String { "\(directory)/lock.mdb" }
