@@ -6,6 +6,8 @@ package enum DaemonLimits {
     static let sendMilliseconds = 1_000
     /// The bytes of the log lines that wait for one destination; further ones are lost.
     package static let queuedBytesMax = 4 << 20
+    /// The longest wait for a line to reach standard error, if that is a regular file.
+    static let fileLineMilliseconds: Int64 = 50
     /// An outage of a destination is over after this time without a lost line.
     static let recoveryMilliseconds: Int64 = 10_000
     /// How long an idle writer sleeps; a new line wakes it.

@@ -20,6 +20,9 @@ package final class LogQueue: Sendable {
         var unwrittenCount = 0
         var outage = LogOutage()
         var isClosed = false
+        /// The number of lines that the thread has finished, and who waits for which number.
+        var finishedCount = 0
+        var waiters: [(count: Int, wakeup: AutoResetEvent)] = []
     }
 
     private let state = Mutex(State())
@@ -68,6 +71,25 @@ package final class LogQueue: Sendable {
         hasEnded.wait(milliseconds: milliseconds)
     }
 
+    /// Waits at most `milliseconds` for the lines that are queued now.
+    /// - Returns: false if some still wait.
+    @discardableResult
+    func flush(milliseconds: Int64) -> Bool {
+        let wakeup = AutoResetEvent()
+        let count = state.withLock { state -> Int? in
+            guard state.unwrittenCount > 0 else { return nil }
+            let count = state.finishedCount + state.unwrittenCount
+            state.waiters.append((count, wakeup))
+            return count
+        }
+        guard let count else { return true }
+        wakeup.wait(milliseconds: milliseconds)
+        return state.withLock { state in
+            state.waiters.removeAll { $0.wakeup === wakeup }
+            return state.finishedCount >= count
+        }
+    }
+
     private func run(_ write: Write) {
         while true {
             let (lines, isClosed) = state.withLock { state in
@@ -82,6 +104,10 @@ package final class LogQueue: Sendable {
                 state.withLock { state in
                     state.unwrittenBytes -= line.text.utf8.count
                     state.unwrittenCount -= 1
+                    state.finishedCount += 1
+                    for waiter in state.waiters where waiter.count == state.finishedCount {
+                        waiter.wakeup.signal()
+                    }
                 }
             }
             guard lines.isEmpty else { continue }

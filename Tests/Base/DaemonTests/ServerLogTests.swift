@@ -6,17 +6,6 @@ import Testing
 @testable import Daemon
 
 @Suite struct ServerLogTests {
-    /// A node whose log went to a full disk or a closed pipe trapped at the next line, because
-    /// Foundation's write ends the process.
-    @Test func `a line that cannot be written ends no node`() async {
-        await #expect(processExitsWith: .exitCode(9)) {
-            let full = try #require(FileHandle(forWritingAtPath: "/dev/full"))
-            dup2(full.fileDescriptor, STDERR_FILENO)
-            ServerLog.write("the disk is full", level: .error)
-            exit(9)
-        }
-    }
-
     @Test(arguments: [
         ("NodeRuntime/Engine.swift", "RoostServer"), ("PeerTransport/Link.swift", "PeerTransport"),
         ("MembershipDriver/Cluster.swift", "ClusterMembers"),

@@ -8,9 +8,9 @@ import Synchronization
 /// This folder opens the destinations that the settings name. A destination that fails must never
 /// end a running process.
 ///
-/// Map: `ServerLog` formats the log, and `LogCopies` passes it to a file and to syslog. `AuditFile`
-/// has the audit log. `ProcessTelemetry` sends metrics by `TelemetrySettings`. `ProcessResources`
-/// tells what the process uses of the machine.
+/// Map: `ServerLog` formats the log. `ErrorOutput` passes it to standard error, and `LogCopies` to
+/// a file and to syslog. `AuditFile` has the audit log. `ProcessTelemetry` sends metrics by
+/// `TelemetrySettings`. `ProcessResources` tells what the process uses of the machine.
 package enum HostProcess {
     private struct PIDFileError: Error, CustomStringConvertible {
         let description: String
@@ -34,13 +34,13 @@ package enum HostProcess {
         body: (SharedLogLevel, Logger) async throws -> Void
     ) async throws {
         let isJSON = settings.text(.logFormat) == "json"
-        let level = ServerLog.bootstrap(
+        let level = try ServerLog.bootstrap(
             level: try Logger.Level(settings),
             isJSON: isJSON,
             monitor: monitor
         )
         let logger = Logger(label: "roost")
-        defer { finish() }
+        defer { finishBeforeExit() }
         do {
             try LogCopies.open(settings, logger: logger)
             warnings.forEach { logger.warning("\($0)") }
@@ -62,6 +62,16 @@ package enum HostProcess {
         }
         AuditFile.close(milliseconds: milliseconds)
         LogCopies.close(milliseconds: milliseconds)
+        _ = ServerLog.flush(milliseconds: DaemonLimits.flushMilliseconds)
+    }
+
+    /// Like `finish`, for a process that may still print an error or a backtrace. That must not keep
+    /// it alive if nobody reads standard error.
+    package static func finishBeforeExit() {
+        finish()
+        if !ServerLog.flush(milliseconds: DaemonLimits.fatalFlushMilliseconds) {
+            StandardStream.error.discard()
+        }
     }
 
     private static func createPIDFile(_ settings: ResolvedSettings, logger: Logger) throws {

@@ -6,22 +6,46 @@ import Synchronization
 
 /// Logs to standard error and to `LogCopies`, as text or JSON lines, and to a `LogMonitor`.
 enum ServerLog {
+    private static let output = Mutex<ErrorOutput?>(nil)
+
     /// Call once, before the first logger is created.
     /// - Returns: the level of all loggers; it can change while the server runs.
     static func bootstrap(level: Logger.Level, isJSON: Bool, monitor: any LogMonitor)
-        -> SharedLogLevel
+        throws(DiskError) -> SharedLogLevel
     {
-        let level = SharedLogLevel(level)
+        let errors = try ErrorOutput(
+            isFile: StandardStream.error.isFile,
+            lossLine: { lossLine(count: $0, isJSON: isJSON) },
+            write: { try StandardStream.error.write($0) }
+        )
+        output.withLock { $0 = errors }
+        let shared = SharedLogLevel(level)
         LoggingSystem.bootstrap {
-            LineHandler(label: $0, isJSON: isJSON, level: level, monitor: monitor, write: write)
+            LineHandler(label: $0, isJSON: isJSON, level: shared, monitor: monitor) { line, level in
+                LogCopies.append(line, level: level)
+                errors.append(line, level: level)
+            }
         }
-        return level
+        return shared
     }
 
-    static func write(_ line: String, level: Logger.Level) {
-        // A line that cannot be written is dropped: a full disk must not end the node.
-        try? StandardStream.error.write(line + "\n")
-        LogCopies.append(line, level: level)
+    /// - Returns: false if standard error has not taken all lines within this time.
+    static func flush(milliseconds: Int64) -> Bool {
+        output.withLock { $0 }?.flush(milliseconds: milliseconds) ?? true
+    }
+
+    private static func lossLine(count: Int, isJSON: Bool) -> String {
+        let text = Mutex("")
+        let logger = Logger(label: "roost") {
+            LineHandler(label: $0, isJSON: isJSON, level: SharedLogLevel(.warning)) { line, _ in
+                text.withLock { $0 = line }
+            }
+        }
+        logger.warning(
+            "dropped log lines that standard error did not take; check its reader or its disk",
+            metadata: ["lines": "\(count)"]
+        )
+        return text.withLock { $0 }
     }
 
     /// Logs why the process ends to the log file and syslog, but not to standard error.

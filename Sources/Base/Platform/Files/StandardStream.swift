@@ -12,6 +12,20 @@ public enum StandardStream: Int32, Sendable {
         }
     }
 
+    /// Whether the stream is a regular file, and not a pipe, a socket or a terminal.
+    package var isFile: Bool {
+        var status = stat()
+        return unsafe fstat(rawValue, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+    }
+
+    /// Leads the stream to /dev/null, if that can be opened, so that no later write blocks.
+    package func discard() {
+        let null = unsafe open("/dev/null", O_WRONLY | O_CLOEXEC)
+        guard null >= 0 else { return }
+        dup2(null, rawValue)
+        close(null)
+    }
+
     /// Writes all of `span`. A full disk or a closed pipe is thrown as an error.
     public func write(_ span: RawSpan) throws(DiskError) {
         var done = 0

@@ -21,7 +21,7 @@ enum CrashLog {
                     "stack": text(of: crash_stack), "version": "\(Roost.configuration.version)",
                 ]
             )
-            HostProcess.finish()
+            HostProcess.finishBeforeExit()
             crash_proceed()
         }
     }
