@@ -230,7 +230,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "NodeServices": """
         AdminProtocol Audit Bytes ConsulProtocol ConsulServer CoreMetrics DNSProtocol Daemon
         Discovery Fairness HTTP IPAddresses KeyRotation LoadReports LogCommands Logging
-        MembershipDriver MetricTypes NIOCore NodeRuntime Platform ProcessConfiguration Raft
+        MembershipDriver MetricTypes NIOCore NodeRuntime PeerProtocol Platform ProcessConfiguration
+        Raft
         RaftStore Replica ReplicaMetrics ServerBackups ServerMetrics Settings StateMachine
         TextFormats TransportSecurity Workers ZooKeeperProtocol
         """,

@@ -25,6 +25,7 @@ from releases import (
     level,
     levels,
     metric,
+    newest_before,
     tool,
     wait_for_level,
     wait_until_all_can_rise,
@@ -37,7 +38,7 @@ from test_cluster import write_many
 from test_identity import check_are_refused, leave_two_members_behind
 from test_long_away import pipelined
 from test_rolling import caught_up
-from waiting import eventually
+from waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
 
@@ -267,3 +268,26 @@ def test_a_state_of_the_older_version_is_backed_up_and_restored_by_this_one(plan
         assert http_get(f"{again.http}/v1/kv/of?raw") == (200, b"before")
     finally:
         again.discard()
+
+
+@pytest.mark.parametrize("release", newest_before(0, 18), ids=lambda release: release.name)
+@pytest.mark.parametrize("remedy", [["level", "--raise"], ["remove", "n4"], None], ids=["raise", "remove", "upgrade"])
+def test_a_member_that_may_return_holds_the_level(cluster, release, remedy):
+    servers = cluster(4, kind=release.node)
+    *staying, away = servers.nodes
+    eventually(lambda: all(node.is_ready() for node in servers.nodes), 30, "all are ready")
+    assert roost(away, "leave")[0] == 0
+    away.process.wait(60)
+    servers.nodes = staying
+    servers.joined.append(away)
+    for node in staying:
+        exchange(servers, node)
+    wait_until_all_can_rise(servers)
+    eventually(lambda: "older version: n4" in " ".join(roost(staying[0], "status")[1].split()), 20, "status names it")
+    throughout(lambda: levels(servers) <= {release.level, None}, 2, "the level stays")
+    if remedy:
+        assert roost(staying[0], "raft", *remedy)[0] == 0
+    else:
+        away.release = None
+        away.start()
+    eventually(lambda: (level(staying[0]) or 0) > release.level, 30, "the level rises")

@@ -1,6 +1,7 @@
 import Invariants
 package import LogCommands
 package import Raft
+import StateMachine
 
 /// Decides when the leader raises the cluster's level, and which nodes can join at it.
 struct LevelControl {
@@ -70,15 +71,30 @@ package enum LevelError: Error, Hashable, Sendable {
 }
 
 extension Consensus {
-    /// Whether neither a setting nor a connected peer keeps the level down.
+    /// Whether neither a setting nor a connected or released member keeps the level down.
     var raisesLevel: Bool {
         let levelMax = levelControl.levelMax
         return limits.raisesLevel && levelControl.peers.values.allSatisfy { $0.contains(levelMax) }
+            && levelHolders.isEmpty
+    }
+
+    /// The members that are out of Raft's membership but may return, and are not known to apply the
+    /// next level. A rise would lock them out, so only an operator raises the level past them.
+    var levelHolders: [NodeID] {
+        guard levelControl.level < levelControl.levelMax, let next = levelControl.level.next else {
+            return []
+        }
+        let membership = node.status().membership
+        return ensemble.entries.filter(\.isListed).compactMap { $0.member.map { NodeID($0.node) } }
+            .filter {
+                $0 != node.id && !membership.contains($0)
+                    && levelControl.peers[$0]?.contains(next) != true
+            }
     }
 
     /// Raises the level as soon as every member can apply the next one.
     mutating func raiseLevelIfDue() throws(ReplicaError) {
-        guard limits.raisesLevel, levelControl.isDue else { return }
+        guard limits.raisesLevel, levelControl.isDue, levelHolders.isEmpty else { return }
         do throws(RaftError) { _ = try raiseLevel() } catch { _ = try refusal(for: error) }
     }
 

@@ -120,6 +120,7 @@ package struct ReplicaDriver: ~Copyable {
                 sharedStatus.update { $0.level = level }
                 surroundings.levelChanged(level)
             }
+            if report.ensemble != nil || report.level != nil { publishLevelOutlook() }
             if report.members != nil || report.level != nil {
                 surroundings.tellStorage(.clusterChanged)
             }
@@ -259,8 +260,8 @@ package struct ReplicaDriver: ~Copyable {
     }
 
     private func publishLevelOutlook() {
-        let raisesLevel = consensus.raisesLevel
-        sharedStatus.update { $0.raisesLevel = raisesLevel }
+        let outlook = (consensus.raisesLevel, consensus.levelHolders)
+        sharedStatus.update { ($0.raisesLevel, $0.levelHolders) = outlook }
     }
 
     private func publishServers(_ surroundings: some ReplicaSurroundings) {

@@ -30,6 +30,8 @@ public struct ReplicaStatus: Sendable {
     public var level = ClusterLevel.one
     /// Whether the level rises by itself, as far as this node knows its peers.
     public var raisesLevel = false
+    /// The released members that keep the level from rising.
+    package var levelHolders: [NodeID] = []
     package var commit: UInt64 = 0
     /// The end of this node's log as of the last tick.
     package var last: UInt64 = 0

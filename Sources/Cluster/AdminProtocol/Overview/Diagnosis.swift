@@ -51,7 +51,7 @@ struct Diagnosis {
     }
 
     var findings: [Finding] {
-        [otherCluster, lostMajority ?? leadership, twoVoters].compactMap { $0 }
+        [otherCluster, lostMajority ?? leadership, twoVoters, heldLevel].compactMap { $0 }
             + cluster.members.flatMap(findings(of:))
             + ClockAgreement(cluster.members).findings
     }
@@ -143,13 +143,26 @@ struct Diagnosis {
         )
     }
 
+    private var heldLevel: Finding? {
+        guard let first = cluster.levelHolders.first else { return nil }
+        return Finding(
+            "level-held",
+            .warning,
+            text: "The cluster stays at level \(cluster.level) for members that are away and may "
+                + "return with an older version: \(cluster.levelHolders.joined(separator: ", ")).",
+            advice: "Upgrade and start them. Remove each that is gone for good, as by roost raft "
+                + "remove \(first), or lock older versions out: roost raft level --raise"
+        )
+    }
+
     // MARK: Members
 
     private func findings(of member: MemberReading) -> [Finding] {
         guard member.isReachable else { return [absence(of: member)] }
         let found = [
-            state(of: member), access(of: member), authentication(of: member), disk(of: member),
-            snapshots(of: member), lag(of: member), contacts(of: member), version(of: member),
+            state(of: member), access(of: member), authentication(of: member),
+            snapshots(of: member), disk(of: member), lag(of: member), contacts(of: member),
+            version(of: member),
         ]
         return found.compactMap { $0 } + readiness(of: member)
     }
@@ -237,8 +250,11 @@ struct Diagnosis {
     private func disk(of member: MemberReading) -> Finding? {
         guard let report = member.report else { return nil }
         let name = member.name
-        let advice =
-            "Free space on its disk, or enlarge it; see \"The disk is full\" in Troubleshooting.md."
+        let remedy =
+            report.snapshotFailure.isEmpty
+            ? "Free space on its disk, or enlarge it"
+            : "Its snapshots fail, so remove that cause first"
+        let advice = "\(remedy); see \"The disk is full\" in Troubleshooting.md."
         if let reason = report.failure(of: "disk") {
             let text = "\(name) has \(reason)."
             return Finding("disk-full", .critical, member: name, text: text, advice: advice)

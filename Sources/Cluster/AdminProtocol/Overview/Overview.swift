@@ -17,6 +17,8 @@ package struct Overview: Sendable {
     package var term: UInt64 = 0
     package var commitIndex: UInt64 = 0
     package var level: UInt64 = 0
+    /// The names of the released members that keep the level from rising.
+    package var levelHolders: [String] = []
     package var members: [MemberReading] = []
     /// Whether `members` has what the leader knows of them.
     package private(set) var hasLeadersView = false

@@ -2,6 +2,7 @@ package import AdminProtocol
 import LogCommands
 import MembershipDriver
 package import NodeRuntime
+import PeerProtocol
 package import ProcessConfiguration
 import Raft
 import Replica
@@ -76,6 +77,8 @@ package actor OverviewCollector {
         overview.leader = status.servers.first { $0.node == status.leader }?.name ?? ""
         (overview.term, overview.commitIndex) = (status.term, status.commit)
         overview.level = UInt64(status.level.number)
+        overview.levelHolders = engine.members.all.filter { status.levelHolders.contains($0.node) }
+            .map(\.name)
         overview.members = status.servers.map {
             MemberReading(
                 id: $0.node.rawValue,
