@@ -352,7 +352,11 @@ let cTargets: [Target] = [
     // The console's files, embedded by the C compiler.
     .target(name: "CWebConsole", path: consolePath, exclude: ["files", "openapi.json"]),
     // Keeps NIO from trapping on errors of the network.
-    wrapper("CSocketErrors", in: "Network", of: "getsockopt read recvmmsg recvmsg"),
+    wrapper(
+        "CSocketErrors",
+        in: "Network",
+        of: "getsockopt read recvmmsg recvmsg sendmmsg sendmsg"
+    ),
     // The signal handler by which a crash is logged.
     wrapper("CCrashes", in: "Programs", of: "pthread_create"),
     // Replaces libc's file calls in the test process, to record what would reach the disk.

@@ -562,27 +562,25 @@ def test_a_sender_that_cannot_be_answered_takes_nobodys_answers(roost):
     assert server.stop() == 0
 
 
-def test_the_socket_is_bound_again_after_an_error_of_the_kernels(roost):
-    """NIO closes it when one answer is forbidden on its way; it is there again for all others."""
+def test_an_answer_that_is_forbidden_on_its_way_costs_no_other(roost):
+    """NIO closed the socket, with the queries that waited in it."""
     def rule(*words):
         subprocess.run(["ip", "rule", *words], check=True)
-    with own_network(), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as end:
+    with own_network(), socket.socket(type=socket.SOCK_DGRAM) as end, socket.socket(type=socket.SOCK_DGRAM) as other:
         server = roost(bodies=[])
         end.bind(("127.0.0.5", 0))
-        for round in range(1, 3):
+        other.settimeout(20)
+        rule("add", "pref", "100", "lookup", "local")
+        rule("del", "pref", "0")
+        for kind in "prohibit", "blackhole", "unreachable":
             server.pause()
-            end.sendto(asked(), ("127.0.0.1", server.dns))
-            rule("add", "pref", "10", "to", "127.0.0.5", "prohibit")
-            if round == 1:
-                rule("add", "pref", "100", "lookup", "local")
-                rule("del", "pref", "0")
+            for sender in [end, other] * 5:
+                sender.sendto(asked(), ("127.0.0.1", server.dns))
+            rule("add", "pref", "10", "to", "127.0.0.5", kind)
             server.go_on()
-            eventually(lambda: "socket failed; rebinding" in server.log())
-            eventually(lambda: answers(server, "consul.service.consul"), 30)
+            assert all(other.recv(512)[:2] == asked()[:2] for _ in range(5))
             rule("del", "pref", "10")
-        end.settimeout(20)
-        end.sendto(b"\0\x63" + asked()[2:], ("127.0.0.1", server.dns))
-        assert end.recv(512)[:2] == b"\0\x63"
+        assert "socket failed; rebinding" not in server.log()
         assert server.stop() == 0
 
 

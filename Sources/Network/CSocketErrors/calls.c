@@ -9,6 +9,8 @@ extern __typeof__(read) __real_read;
 extern __typeof__(getsockopt) __real_getsockopt;
 extern __typeof__(recvmsg) __real_recvmsg;
 extern __typeof__(recvmmsg) __real_recvmmsg;
+extern __typeof__(sendmsg) __real_sendmsg;
+extern __typeof__(sendmmsg) __real_sendmmsg;
 
 static bool is_socket(int descriptor, int wanted_type) {
     int type;
@@ -65,4 +67,25 @@ int __wrap_recvmmsg(int descriptor, struct mmsghdr *messages, unsigned count, in
                     struct timespec *timeout) {
     if (takes_kept_error(descriptor)) return -1;
     return __real_recvmmsg(descriptor, messages, count, flags, timeout);
+}
+
+// A missing route or a packet filter concerns one recipient, but NIO closes the socket that all
+// recipients share. It drops only the datagram if the error is EHOSTUNREACH or EMSGSIZE.
+__attribute__((cold, noinline)) static int failed_send(const struct msghdr *message) {
+    const struct sockaddr *recipient = message->msg_name;
+    if (!recipient || recipient->sa_family == AF_UNIX) return -1;
+    bool is_bug = errno == EBADF || errno == EFAULT;
+    if (!is_bug && errno != EAGAIN && errno != EINTR && errno != EMSGSIZE) errno = EHOSTUNREACH;
+    return -1;
+}
+
+ssize_t __wrap_sendmsg(int descriptor, const struct msghdr *message, int flags) {
+    ssize_t result = __real_sendmsg(descriptor, message, flags);
+    return result >= 0 ? result : failed_send(message);
+}
+
+// The call fails only for its first message; a later failure shortens its count.
+int __wrap_sendmmsg(int descriptor, struct mmsghdr *messages, unsigned count, int flags) {
+    int result = __real_sendmmsg(descriptor, messages, count, flags);
+    return result >= 0 || count == 0 ? result : failed_send(&messages->msg_hdr);
 }

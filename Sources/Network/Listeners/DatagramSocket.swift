@@ -6,8 +6,8 @@ import Synchronization
 /// A UDP socket for clients' queries. A reply must carry its query's `metadata`, so that it is sent
 /// from the address that the query was sent to.
 ///
-/// NIO closes the channel at errors about a single datagram, such as a missing route to its sender
-/// or a packet filter. The socket is therefore bound again until `close`.
+/// NIO closes the channel at a pending error, as after `ss --kill`. The socket is therefore bound
+/// again until `close`.
 package final class DatagramSocket: Sendable {
     package struct Settings: Sendable {
         fileprivate let loop: any EventLoop
@@ -75,7 +75,6 @@ package final class DatagramSocket: Sendable {
         channel.closeFuture.whenComplete { [self] _ in
             guard !isClosed else { return }
             log("DNS UDP socket failed; rebinding", error: nil)
-            // Rebind at once, since the error concerned only one datagram.
             rebind()
         }
     }
