@@ -62,7 +62,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes Crypto Listeners Logging MetricTypes NIOCore NIOSSL NIOTLS OpenSSL Platform SwiftASN1
         TextFormats X509
         """,
-        "WebClient": "AsyncHTTPClient NIOCore NIOHTTP1 NIOPosix TransportSecurity",
+        "WebClient": "AsyncHTTPClient Listeners NIOCore NIOHTTP1 NIOPosix TransportSecurity",
         "Workers": "DequeModule Fairness NIOCore Platform",
         "HTTPServingTests": "NIOEmbedded", "HTTPTests": "ConsulProtocol SeededRandom",
         "ListenersTests": "NIOEmbedded",
@@ -154,8 +154,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes ConsulACL ConsulProtocol IPAddresses LogCommands StateMachine TextFormats
         """,
         "HealthChecks": """
-        Bytes ConsulProtocol HTTP IPAddresses LogCommands Logging NIOCore NIOHPACK NIOHTTP2 NIOPosix
-        NIOSSL Platform Settings TextFormats TransportSecurity
+        Bytes ConsulProtocol HTTP IPAddresses Listeners LogCommands Logging NIOCore NIOHPACK
+        NIOHTTP2 NIOPosix NIOSSL Platform Settings TextFormats TransportSecurity
         """,
         "LoginProviders": """
         AsyncHTTPClient Bytes ConsulProtocol JWTKit LogCommands NIOCore NIOHTTP1 NIOSSL TextFormats
@@ -217,8 +217,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "FileCommands": """
         AgentState ArgumentParser AsyncHTTPClient Backup ByteStreams Bytes ChangeRecords
-        ClientCommands ConsulProtocol Crypto Import LogCommands Moments NIOCore NIOHTTP1 NIOPosix
-        Platform Raft RaftStore RoostClient StateMachine TextFormats TransportSecurity
+        ClientCommands ConsulProtocol Crypto Import Listeners LogCommands Moments NIOCore NIOHTTP1
+        NIOPosix Platform Raft RaftStore RoostClient StateMachine TextFormats TransportSecurity
         ZooKeeperProtocol
         """,
         "NodeRuntime": """

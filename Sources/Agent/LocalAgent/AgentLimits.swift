@@ -34,6 +34,11 @@ package struct AgentLimits: Sendable {
     package var streamsPerConnectionMax = 2_048
     /// Once a connection has this many open streams, urgent requests get their own connection.
     package var streamsBeforeUrgentMax = 16
+    /// After so many ticks of silence, new requests get a new connection, even to the only server.
+    package var retirementTicks = 10
+    /// A write whose client gives up after this time counts as failed. It is also the least time
+    /// between two checks of a server's readiness.
+    package var failedWriteMilliseconds: Int64 = 1_000
     /// A connection with waiting requests gets a PING after `pingTicks` ticks of silence, which is
     /// longer than the pause between heartbeats. The server then has `pingAnswerTicks` to answer.
     package var silenceTickMilliseconds: Int64 = 1_000

@@ -107,7 +107,7 @@ struct AgentPorts: Sendable {
         bootstrap(for: users, initialize)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .childChannelOption(.socketOption(.so_keepalive), value: 1)
+            .keepingAlive(seconds: ListenerLimits.keepAliveSeconds)
     }
 
     private func bootstrap(

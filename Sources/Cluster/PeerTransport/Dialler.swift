@@ -21,8 +21,6 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
     case unexpected
     /// The process that responded is not the member, or cannot apply the cluster's level.
     case unfit(String)
-    /// The name, and why it has no address.
-    case lookup(String, String)
 
     package var description: String {
         switch self {
@@ -32,15 +30,13 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
         case .frame(let error): "invalid peer protocol: \(error)"
         case .unexpected: "unexpected response"
         case .unfit(let text): text
-        case .lookup(let host, let reason): "failed to look up \(host): \(reason)"
         }
     }
 
     /// Whether a request failed before it had a connection.
     package static func isUnsent(_ error: any Error) -> Bool {
         if case .connectTimeout? = error as? ChannelError { return true }
-        if case .lookup? = error as? DialError { return true }
-        return error is NIOConnectionError
+        return error is NIOConnectionError || error is LookupError
     }
 
     /// Describes any error of a request for an operator, without Swift's type names.
@@ -103,8 +99,8 @@ enum Dialler {
         _ security: PeerSecurity,
         _ limits: PeerLimits
     ) -> EventLoopFuture<Reply> {
-        HostResolver.peers.addresses(of: address.host, on: loop, limits).flatMap { addresses in
-            let known = KnownAddresses(addresses: addresses, loop: loop)
+        HostResolver.addresses(ofPeer: address.host, on: loop).flatMap { addresses in
+            let known = RemoteHost(host: address.host, addresses: addresses, on: loop)
             return security.connecting {
                 attempt(frame, of: address, at: known, within: milliseconds, $0, limits)
             }
@@ -114,7 +110,7 @@ enum Dialler {
     private static func attempt(
         _ frame: PeerFrame,
         of address: PeerAddress,
-        at known: KnownAddresses,
+        at known: RemoteHost,
         within milliseconds: Int64,
         _ security: PeerSecurity,
         _ limits: PeerLimits
@@ -124,30 +120,21 @@ enum Dialler {
         let secured = loop.makePromise(of: Void.self)
         // A joining node does not know the member's name, which a certificate would have to match.
         let name = address.node.rawValue == 0 ? nil : address.name
-        let connecting = ClientBootstrap(group: loop)
-            .resolver(known)
-            .connectTimeout(.milliseconds(limits.connectMilliseconds))
-            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .channelOption(.socketOption(.so_keepalive), value: 1)
-            .channelOption(PeerSocket.keepIdle, value: PeerSocket.keepSeconds)
-            .channelOption(PeerSocket.keepInterval, value: PeerSocket.keepSeconds)
-            .channelOption(
-                PeerSocket.userTimeout,
-                value: SocketOptionValue(limits.unacknowledgedMilliseconds)
-            )
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try security.dial(channel, expecting: name, secured)
-                    try channel.pipeline.syncOperations.addHandler(
-                        FirstReply(to: frame, response, limits)
-                    )
-                }
-            }
-            .connect(host: address.host, port: address.port)
+        let connecting = known.connect(
+            port: address.port,
+            timeout: .milliseconds(limits.connectMilliseconds),
+            unacknowledgedMilliseconds: limits.unacknowledgedMilliseconds
+        ) { channel in
+            try security.dial(channel, expecting: name, secured)
+            try channel.pipeline.syncOperations.addHandler(FirstReply(to: frame, response, limits))
+        }
         connecting.cascadeFailure(to: response)
         connecting.cascadeFailure(to: secured)
         return connecting.flatMap { channel in
             let timeout = loop.scheduleTask(in: .milliseconds(milliseconds)) {
+                if channel.isActive {
+                    PacketSizes.shared.record(.stalled, at: channel.remoteAddress)
+                }
                 secured.fail(DialError.stalled)
                 response.fail(DialError.stalled)
                 channel.close(promise: nil)

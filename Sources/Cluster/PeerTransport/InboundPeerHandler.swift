@@ -109,6 +109,7 @@ final class InboundPeerHandler: ChannelInboundHandler {
         case .history(let message) where peer.purpose == .messages:
             shared.deliver(.history(message, from: peer.from))
         case .health(let health) where peer.purpose == .messages:
+            if health.contacts?.contains(peer.to) == true { shared.link(to: peer.from)?.confirm() }
             shared.deliver(.health(health, from: peer.from))
         case .snapshotOffer(let offer): receive(offer, from: peer, context)
         case .snapshotChunk(let offset, let bytes): receiver?.append(bytes, at: offset)

@@ -1,5 +1,6 @@
 import Fairness
 import Glibc
+import Listeners
 import LogCommands
 import Logging
 import Membership
@@ -40,6 +41,9 @@ final class OutboundPeerConnection: @unchecked Sendable {
     private var attempt: (number: UInt64, address: String)?
     private var attemptCount: UInt64 = 0
     private var pause: Scheduled<Void>?
+    private var isProbing = false
+    /// The seconds since the peer last said that it hears this node, counted while this node runs.
+    private var unheardSeconds = 0
 
     init(to node: NodeID, _ shared: PeerLinks.Shared) {
         loop = shared.loop
@@ -67,8 +71,38 @@ final class OutboundPeerConnection: @unchecked Sendable {
 
     func dialNow() { loop.execute { self.dial() } }
 
-    /// Sends a frame without content, so that the kernel finds out whether the peer is still there.
-    func probe() { writer(isUrgent: true)?.write(PeerFrame.messages([]).encoded()) }
+    /// Closes the connections unless their process answers a new greeting. An open connection proves
+    /// nothing, because a proxy keeps it open after the peer's machine has restarted.
+    func probe() {
+        loop.execute { [self] in
+            guard let channels, let address, !exchange(&isProbing, with: true) else { return }
+            // A greeting for a snapshot leaves the peer's view of the other connections alone.
+            let greeting = Dialler.connect(to: address, for: .snapshot, on: loop, shared) { _ in
+                OutboundPeerHandler()
+            }
+            greeting.whenComplete { [self] result in
+                isProbing = false
+                let answer = try? result.get()
+                answer?.channel.close(promise: nil)
+                if answer?.welcome.credentials?.run != channels.welcome.credentials?.run {
+                    channels.close()
+                }
+            }
+        }
+    }
+
+    /// Records that the peer hears this node. Call it on the event loop.
+    func confirm() { unheardSeconds = 0 }
+
+    private func watch(_ channels: PeerChannels) {
+        unheardSeconds = 0
+        let ticks = loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) {
+            [self] _ in
+            unheardSeconds += 1
+            if unheardSeconds == shared.limits.unheardSeconds { channels.close() }
+        }
+        channels.closeFuture.whenComplete { _ in ticks.cancel() }
+    }
 
     /// Reports the peer as lost at once, and nothing afterwards, since another connection may reach
     /// it by then.
@@ -138,8 +172,18 @@ final class OutboundPeerConnection: @unchecked Sendable {
             "connected to peer",
             metadata: ["peer": "\(address.name)", "address": "\(address.text)"]
         )
+        if let bytes = PacketSizes.shared.segmentBytesMax(to: channels.data.channel.remoteAddress) {
+            shared.logger.notice(
+                "using small packets after a timeout; if this recurs, check the network's MTU",
+                metadata: ["peer": "\(address.name)", "segment_bytes": "\(bytes)"]
+            )
+        }
         shared.deliver(.reached(node, welcome.levels))
-        if !welcome.exchangesHealth { shared.deliver(.health(MemberHealth(), from: node)) }
+        if welcome.exchangesHealth {
+            watch(channels)
+        } else {
+            shared.deliver(.health(MemberHealth(), from: node))
+        }
         channels.closeFuture.whenComplete { _ in self.disconnected(from: address) }
     }
 

@@ -59,7 +59,7 @@ struct PeerChannels: Sendable {
 }
 
 /// Closes an outbound connection on any input: peers send nothing on it after their greeting.
-private final class OutboundPeerHandler: ChannelInboundHandler {
+final class OutboundPeerHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {

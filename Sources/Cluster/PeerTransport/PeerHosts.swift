@@ -1,17 +1,16 @@
 import Bytes
 import Listeners
 import NIOCore
-import NIOPosix
 import Platform
 import Synchronization
 
 extension HostResolver {
     /// A name's last addresses are used while they are looked up again: the handshake shows whether
     /// they are still right, and a DNS outage does not separate members.
-    static let peers = HostResolver(
+    private static let peers = HostResolver(
         caching: Caching(
-            milliseconds: PeerLimits.lookupAgeMilliseconds,
-            namesMax: PeerLimits.hostNamesMax,
+            milliseconds: DialLimits.lookupAgeMilliseconds,
+            namesMax: DialLimits.hostNamesMax,
             servesExpired: true
         )
     ) { name throws(HostLookup.Failure) in
@@ -22,32 +21,13 @@ extension HostResolver {
         return addresses
     }
 
-    /// Resolves a host to at least one numeric address, or fails.
-    func addresses(
-        of host: String,
-        on loop: any EventLoop,
-        _ limits: PeerLimits
-    ) -> EventLoopFuture<[String]> {
-        if SocketAddress(numericHost: host, port: 0) != nil {
-            return loop.makeSucceededFuture([host])
-        }
-        if let known = cachedAddresses(of: host) {
-            let source = GreetingSources.standIn(for: host).filter { !known.contains($0) }
-            return loop.makeSucceededFuture(known + source)
-        }
-        let found = loop.makePromise(of: [String].self)
-        let waiter = ObjectIdentifier(found.futureResult)
-        lookUp(host, for: waiter) { result in
-            found.completeWith(result.mapError { DialError.lookup(host, $0.text) })
-        }
-        let timeout = loop.scheduleTask(in: .milliseconds(limits.lookupMilliseconds)) {}
-        // The timeout also completes when the event loop ends, so that no promise is leaked.
-        timeout.futureResult.whenComplete { _ in
-            self.cancel(host, for: waiter)
-            found.fail(DialError.lookup(host, "no response"))
-        }
-        found.futureResult.whenComplete { _ in timeout.cancel() }
-        return found.futureResult.flatMapErrorThrowing { error in
+    /// Resolves a member's host, with the stand-in of `GreetingSources`.
+    static func addresses(ofPeer host: String, on loop: any EventLoop) -> EventLoopFuture<[String]>
+    {
+        peers.addresses(of: host, on: loop).map { known in
+            known == [host]
+                ? known : known + GreetingSources.standIn(for: host).filter { !known.contains($0) }
+        }.flatMapErrorThrowing { error in
             let source = GreetingSources.standIn(for: host)
             if source.isEmpty { throw error }
             return source
@@ -87,28 +67,8 @@ enum GreetingSources {
 
     private static func update(_ name: String, _ change: (inout Host) -> Void) {
         hosts.withLock { hosts in
-            if hosts[name] == nil, hosts.count >= PeerLimits.hostNamesMax { hosts = [:] }
+            if hosts[name] == nil, hosts.count >= DialLimits.hostNamesMax { hosts = [:] }
             change(&hosts[name, default: Host()])
         }
-    }
-}
-
-/// Gives NIO addresses that are known already, so that its timeout is that of connecting alone.
-struct KnownAddresses: Resolver, Sendable {
-    let addresses: [String]
-    let loop: any EventLoop
-
-    func initiateAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
-        loop.makeSucceededFuture(sockets(port).filter { $0.protocol == .inet })
-    }
-
-    func initiateAAAAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
-        loop.makeSucceededFuture(sockets(port).filter { $0.protocol == .inet6 })
-    }
-
-    func cancelQueries() {}
-
-    private func sockets(_ port: Int) -> [SocketAddress] {
-        addresses.compactMap { try? SocketAddress(host: $0, port: port) }
     }
 }

@@ -14,11 +14,6 @@ package struct PeerLimits: Sendable {
     /// The most connections waiting to be accepted. All agents of a failed server come at once.
     package var listenBacklog: Int32 = 4_096
     package var connectMilliseconds: Int64 = 1_000
-    /// Timeout of a name's lookup: glibc tries a silent name server for 10 s before the next.
-    package var lookupMilliseconds: Int64 = 12_000
-    /// Age at which a name is looked up again, and how many names are remembered.
-    static let lookupAgeMilliseconds: Int64 = 500
-    static let hostNamesMax = 1_024
     /// The most addresses of one name that are asked for a cluster.
     package var addressesPerNameMax = 64
     package var greetingMilliseconds: Int64 = 3_000
@@ -39,7 +34,10 @@ package struct PeerLimits: Sendable {
     /// Pause before a rejected peer is logged again.
     package var refusalLogSeconds: Int64 = 60
     /// Time without an acknowledgment by the peer's kernel before a connection is closed.
-    package var unacknowledgedMilliseconds: Int32 = 2_000
+    package var unacknowledgedMilliseconds = 2_000
+    /// Time after which a connection is reopened if the peer does not say that it hears this node.
+    /// A proxy's kernel acknowledges everything, also for a peer that is gone.
+    package var unheardSeconds = 10
     /// How often the arrival of parts of a long frame is reported.
     package var progressMilliseconds: Int64 = 50
     package var chunkBytes = 256 << 10

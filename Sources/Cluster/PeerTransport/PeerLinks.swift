@@ -94,9 +94,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
             // Accept one connection in each turn, so that heartbeats are read between handshakes.
             .serverChannelOption(.maxMessagesPerRead, value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .childChannelOption(.socketOption(.so_keepalive), value: 1)
-            .childChannelOption(PeerSocket.keepIdle, value: PeerSocket.keepSeconds)
-            .childChannelOption(PeerSocket.keepInterval, value: PeerSocket.keepSeconds)
+            .keepingAlive()
             .childChannelOption(.maxMessagesPerRead, value: 16)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {

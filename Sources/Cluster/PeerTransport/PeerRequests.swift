@@ -59,7 +59,7 @@ extension PeerLinks {
         let hosts: [String]
         do {
             let loop = MultiThreadedEventLoopGroup.singleton.next()
-            hosts = try await HostResolver.peers.addresses(of: given.host, on: loop, limits).get()
+            hosts = try await HostResolver.addresses(ofPeer: given.host, on: loop).get()
         } catch { return [InquiryResponse(from: target, .failed(DialError.text(error)))] }
         return await withTaskGroup(of: InquiryResponse.self) { group in
             for host in hosts.prefix(limits.addressesPerNameMax) {

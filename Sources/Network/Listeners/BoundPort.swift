@@ -13,7 +13,7 @@ package import NIOPosix
 /// descriptors are short; `DescriptorReserve` keeps some free. `AddressBudget` shares memory and
 /// connections among clients, `IdleMemory` lends it more, and `StallWatch` takes memory back.
 /// `ProbeGate` admits health probes from the excess connections in `Overflow`. `SocketErrorText`
-/// describes errors. `ListenerLimits` has the limits.
+/// describes errors. `ListenerLimits` has the limits. `Dialling/` opens connections.
 package struct BoundPort: Sendable {
     package private(set) var number: Int
     package private(set) var listeners: [any Channel] = []

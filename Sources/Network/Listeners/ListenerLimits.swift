@@ -1,4 +1,6 @@
-enum ListenerLimits {
+package enum ListenerLimits {
+    /// The silence after which TCP probes a client's connection.
+    package static let keepAliveSeconds = 15
     /// How often binding to port 0 is tried. A port that is free for one socket may be taken for
     /// the next.
     static let freePortAttemptsMax = 16

@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import Foundation
+import Listeners
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -52,8 +53,8 @@ enum Origin: Hashable {
         serverName: String?,
         context: () throws -> ClientContext
     ) throws -> EventLoopFuture<NIOLoopBound<HTTPConnection>> {
-        @Sendable func bootstrap() -> ClientBootstrap {
-            ClientBootstrap(group: loop).connectTimeout(timeout)
+        @Sendable func connect(host: String, port: Int) -> EventLoopFuture<any Channel> {
+            RemoteHost.lookUp(host, on: loop).flatMap { $0.connect(port: port, timeout: timeout) }
         }
         let open: @Sendable (any Channel) -> NIOLoopBound<HTTPConnection> = { channel in
             let connection = HTTPConnection(over: channel)
@@ -66,9 +67,13 @@ enum Origin: Hashable {
         // Dial on the loop: a callback added from another thread could run after the first read.
         switch self {
         case .socket(let path):
-            return loop.flatSubmit { bootstrap().connect(unixDomainSocketPath: path).map(open) }
+            return loop.flatSubmit {
+                ClientBootstrap(group: loop).connectTimeout(timeout).connect(
+                    unixDomainSocketPath: path
+                ).map(open)
+            }
         case .plain(let host, let port):
-            return loop.flatSubmit { bootstrap().connect(host: host, port: port).map(open) }
+            return loop.flatSubmit { connect(host: host, port: port).map(open) }
         case .secure(let host, let port):
             let (tls, name) = (try context(), serverName ?? String(host.prefix { $0 != "%" }))
             @Sendable func secure(_ channel: any Channel) -> EventLoopFuture<any Channel> {
@@ -81,7 +86,7 @@ enum Origin: Hashable {
                 return secured.futureResult.always { _ in timer.cancel() }.map { channel }
             }
             return loop.flatSubmit {
-                bootstrap().connect(host: host, port: port).flatMap(secure).map(open)
+                connect(host: host, port: port).flatMap(secure).map(open)
             }
         }
     }

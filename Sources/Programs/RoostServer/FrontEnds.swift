@@ -149,7 +149,7 @@ struct FrontEnds {
         in directory: String
     ) -> NodeProbes {
         NodeProbes(
-            usage: { ProcessProbe.usage(dataDirectory: directory) },
+            usage: ProcessProbe.usage(dataDirectory: directory),
             node: { [counters = engine.counters] in
                 var report = NodeReport(counters)
                 namespaces.fill(&report)

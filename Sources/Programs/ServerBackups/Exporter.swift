@@ -101,10 +101,13 @@ package final class Exporter: Sendable {
         }
         _ = try snapshot.write(opened.get(), to: output.file)
         try checkIntact()
+        let download = ClosedLater(output)
         return AdminSnapshot(zxid: copied.clientIndex, byteCount: snapshot.writtenBytes) { range in
             do {
                 return try await NIOThreadPool.singleton.runIfActive {
-                    try output.file.read(at: range.lowerBound, count: range.count)
+                    try download.content.value.withLock {
+                        try $0?.file.read(at: range.lowerBound, count: range.count) ?? []
+                    }
                 }
             } catch {
                 self.logFailure(error)
@@ -227,7 +230,7 @@ struct StateCopy: Sendable {
 /// An archive that is read in pieces. Any thread may read it, but only one at a time.
 final class Archive: Sendable {
     let byteCount: Int
-    private let reading: Mutex<Reading?>
+    private let reading: ClosedLater<Reading>
 
     private struct Reading: ~Copyable {
         var writer: ArchiveWriter
@@ -237,11 +240,11 @@ final class Archive: Sendable {
 
     init(_ writer: consuming sending ArchiveWriter, _ slot: ExportSlot) {
         byteCount = writer.byteCount
-        reading = Mutex(Reading(writer: writer, slot: slot))
+        reading = ClosedLater(Reading(writer: writer, slot: slot))
     }
 
     func next() throws -> [UInt8]? {
-        try reading.withLock { reading in
+        try reading.content.value.withLock { reading in
             guard reading != nil else { throw ExportError.discarded }
             reading?.readAt = HostClock.monotonic()
             return try reading?.writer.next()
@@ -253,7 +256,7 @@ final class Archive: Sendable {
     /// - Returns: whether this call has discarded the copy.
     @discardableResult
     func discard(ifUnreadSince time: Int64) -> Bool {
-        let isDiscarded = reading.withLockIfAvailable { reading in
+        let isDiscarded = reading.content.value.withLockIfAvailable { reading in
             guard let readAt = reading?.readAt, readAt < time else { return false }
             reading = nil
             return true

@@ -83,9 +83,6 @@ package struct Listener: Service {
     /// Listening addresses by endpoint name.
     package private(set) var addresses: [String: String] = [:]
 
-    private static let keepIdle = NIOBSDSocket.Option(rawValue: TCP_KEEPIDLE)
-    private static let keepInterval = NIOBSDSocket.Option(rawValue: TCP_KEEPINTVL)
-
     private init(drainer: ConnectionDrainer) { self.drainer = drainer }
 
     /// Binds the sockets; clients wait until `accept`.
@@ -117,6 +114,10 @@ package struct Listener: Service {
                 } catch { throw .state("failed to listen on \(socket.address): \(error.reason)") }
                 listener.addresses[endpoint.name] = socket.address
             }
+        }
+        loops.watchdog.add { sockets in
+            sockets.ports.formUnion(listener.ports.values.map(\.number))
+            sockets.paths.formUnion(listener.unixSockets.compactMap { $0.localAddress?.pathname })
         }
         return listener
     }
@@ -174,9 +175,7 @@ package struct Listener: Service {
             .limitingSocketBuffers(to: .process)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .childChannelOption(.socketOption(.so_keepalive), value: 1)
-            .childChannelOption(.tcpOption(keepIdle), value: PortLimits.keepAliveSeconds)
-            .childChannelOption(.tcpOption(keepInterval), value: PortLimits.keepAliveSeconds)
+            .keepingAlive(seconds: ListenerLimits.keepAliveSeconds)
     }
 
     /// An endpoint's bound port; nil if the endpoint is off, or a Unix socket.

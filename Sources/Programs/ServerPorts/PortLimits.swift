@@ -1,5 +1,7 @@
 /// Limits and timings of this module.
 enum PortLimits {
+    /// How often the data directory is measured for the four-letter words.
+    static let directorySizesMilliseconds = 1_000
     /// Connections waiting to be accepted; the kernel caps it at net.core.somaxconn.
     static let listenBacklog: Int32 = 4_096
     /// Reads of one connection before its event loop serves others.
@@ -9,8 +11,6 @@ enum PortLimits {
     /// How long a shutdown waits for connections to drain, and how often it checks.
     static let drainMilliseconds: Int64 = 2_000
     static let drainPollMilliseconds = 5
-    /// Idle time before TCP keep-alive probes, and between them, as in Go's servers.
-    static let keepAliveSeconds = 15
     /// How long `systemctl start` waits for a node that catches up, and the polling interval.
     static let startMillisecondsMax: Int64 = 600_000
     static let startPollMilliseconds = 50

@@ -1,6 +1,7 @@
 import Foundation
 import Platform
 import RaftStore
+import Synchronization
 package import ZooKeeperProtocol
 
 /// Facts about this process from the operating system, for the four-letter words.
@@ -18,20 +19,46 @@ package enum ProcessProbe {
         return facts
     }
 
-    package static func usage(dataDirectory: String) -> ProcessUsage {
-        var usage = ProcessUsage()
-        let log = DataDirectory.logPath(dataDirectory)
-        usage.logBytes = bytes(below: log)
-        // The log is skipped instead of subtracted, since files may come and go between two sums.
-        usage.dataBytes = bytes(below: dataDirectory, except: log)
-        usage.openFiles = (try? FileSystem.list("/proc/self/fd").count) ?? 0
-        if let limit = SystemIdentity.openFilesMax() { usage.maxFiles = limit }
-        return usage
+    /// Returns a probe for event loops. It gives the directory's sizes as of the last second, since
+    /// measuring them may wait for the disk.
+    package static func usage(dataDirectory: String) -> @Sendable () -> ProcessUsage {
+        let sizes = DirectorySizes(of: dataDirectory)
+        return {
+            var usage = ProcessUsage()
+            (usage.logBytes, usage.dataBytes) = sizes.latest
+            usage.openFiles = (try? FileSystem.list("/proc/self/fd").count) ?? 0
+            if let limit = SystemIdentity.openFilesMax() { usage.maxFiles = limit }
+            return usage
+        }
     }
 
     private static func kernel(_ name: String) -> String {
         let text = try? String(contentsOfFile: "/proc/sys/kernel/\(name)", encoding: .utf8)
         return (text ?? "").trimmingCharacters(in: .whitespacesAndNewlines)
+    }
+
+}
+
+/// Measures a data directory in the background, for as long as this object lives.
+private final class DirectorySizes: Sendable {
+    private let directory: String
+    private let sizes = Mutex<(log: UInt64, data: UInt64)>((0, 0))
+    private let queue = DispatchQueue(label: "roost-sizes")
+
+    init(of directory: String) {
+        self.directory = directory
+        measure()
+    }
+
+    var latest: (log: UInt64, data: UInt64) { sizes.withLock { $0 } }
+
+    private func measure() {
+        let log = DataDirectory.logPath(directory)
+        // The log is skipped instead of subtracted, since files may come and go between two sums.
+        let found = (Self.bytes(below: log), Self.bytes(below: directory, except: log))
+        sizes.withLock { $0 = found }
+        let next = DispatchTime.now() + .milliseconds(PortLimits.directorySizesMilliseconds)
+        queue.asyncAfter(deadline: next) { [weak self] in self?.measure() }
     }
 
     /// Adds up the allocated blocks below a directory, following symbolic links. ZooKeeper adds up

@@ -325,6 +325,36 @@ private final class StreamResponder: ChannelInboundHandler {
         try await healthy.stop()
     }
 
+    @Test(.timeLimit(.minutes(1)))
+    func `an agent leaves a server that fails its writes and is not ready`() async throws {
+        let lost = try await MockServer.start(response("500 Internal Server Error", ""), on: loop)
+        let healthy = try await MockServer.start(response("200 OK", "true"), on: loop)
+        let settings = AgentConfiguration(
+            name: "m1",
+            dataDirectory: "",
+            servers: [lost.address, healthy.address]
+        )
+        let pool = try await loop.submit { [loop] in
+            NIOLoopBound(ServerPool.quiet(settings, on: loop), eventLoop: loop)
+        }.get()
+        var statuses: [Int] = []
+        while statuses.last != 200 {
+            try Task.checkCancellation()
+            let status = loop.makePromise(of: Int.self)
+            loop.execute {
+                let head = ForwardedHead(target: Array("/".utf8))
+                let request = ServerRequest(head: head, isRepeatable: false, isWhole: true)
+                ServerExchange(request, pool: pool.value) { event in
+                    if case .head(let head) = event { status.succeed(Int(head.status)) }
+                    if case .failed(let error, _) = event { status.fail(error) }
+                }.start()
+            }
+            statuses.append(try await status.futureResult.get())
+        }
+        #expect(statuses.first == 500)
+        for server in [lost, healthy] { try await server.stop() }
+    }
+
     @Test func `a read that fails for lack of a leader goes to another server`() async throws {
         let error = response("500 Internal Server Error", "No cluster leader")
         let lost = try await MockServer.start(error, on: loop)

@@ -2,6 +2,7 @@ import Bytes
 import HTTP
 import HTTPServing
 import HealthChecks
+import Listeners
 import Logging
 import NIOCore
 import NIOHPACK
@@ -184,8 +185,11 @@ final class MultiplexedConnection: ChannelInboundHandler {
             write(.ping(HTTP2PingData(), ack: false), on: .rootStream)
             flush()
         case .suspect:
+            PacketSizes.shared.record(.stalled, at: context?.channel.remoteAddress)
             let canMove = streams.values.contains { $0.exchange?.isMovable == true }
             if canMove || !isRetired { link.pool.suspect(link.server) }
+            // Behind a proxy a dead connection stays open, while a new one may reach a server.
+            if silence.ticks >= link.pool.limits.retirementTicks { isRetired = true }
         }
     }
 
@@ -244,7 +248,7 @@ struct SilenceWatch {
 
     private let pingTicks: Int
     private let answerTicks: Int
-    private var ticks = 0
+    private(set) var ticks = 0
 
     init(_ limits: AgentLimits) {
         pingTicks = limits.pingTicks

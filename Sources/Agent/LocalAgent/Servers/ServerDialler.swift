@@ -6,7 +6,6 @@ import IPAddresses
 import Listeners
 import NIOCore
 import NIOHTTP2
-import NIOPosix
 import NIOTLS
 import TransportSecurity
 
@@ -126,28 +125,16 @@ struct ServerDialler {
             (http, peer) = (nil, peerSecurity(showsKey: showsKey))
         }
         let limits = configuration.limits
-        let bootstrap = ClientBootstrap(group: eventLoop)
-            .connectTimeout(.milliseconds(limits.connectMilliseconds))
-            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .channelOption(.socketOption(.so_keepalive), value: 1)
-            .channelOption(ServerSocket.keepIdle, value: ServerSocket.keepSeconds)
-            .channelOption(ServerSocket.keepInterval, value: ServerSocket.keepSeconds)
-            .channelOption(
-                ServerSocket.userTimeout,
-                value: SocketOptionValue(limits.unacknowledgedMilliseconds)
-            )
-            .channelInitializer { [http, peer] channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try http?.addHandlers(to: channel, host: host)
-                    try peer?.addHandlers(to: channel, host: host)
-                }
+        return RemoteHost.lookUp(host, on: eventLoop).flatMap { [http, peer] server in
+            server.connect(
+                port: port.number,
+                timeout: .milliseconds(limits.connectMilliseconds),
+                unacknowledgedMilliseconds: Int(limits.unacknowledgedMilliseconds)
+            ) { channel in
+                try http?.addHandlers(to: channel, host: host)
+                try peer?.addHandlers(to: channel, host: host)
             }
-        // A numeric host bypasses the resolver, which starts threads, and refuses an address of a
-        // family in which this machine has only a loopback.
-        if let address = SocketAddress(numericHost: host, port: port.number) {
-            return bootstrap.connect(to: address)
         }
-        return bootstrap.connect(host: host, port: port.number)
     }
 }
 
@@ -248,13 +235,4 @@ final class ProtocolProbe: ChannelInboundHandler, RemovableChannelHandler {
         close(with: hasSentPreface ? .rejected(reason: reason) : .failed(reason: reason))
         context.fireChannelInactive()
     }
-}
-
-/// Socket options that NIO does not name. Keep-alive and the user timeout detect a server whose
-/// machine lost power.
-private enum ServerSocket {
-    static let keepIdle = ChannelOptions.tcpOption(.init(rawValue: 4))
-    static let keepInterval = ChannelOptions.tcpOption(.init(rawValue: 5))
-    static let userTimeout = ChannelOptions.tcpOption(.init(rawValue: 18))
-    static let keepSeconds: ChannelOptions.Types.SocketOption.Value = 5
 }

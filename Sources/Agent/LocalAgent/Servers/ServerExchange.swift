@@ -227,9 +227,21 @@ final class ServerExchange {
 
     /// Nobody waits for the response any more.
     func cancel() {
+        if case .sent(let time) = progress, receive != nil,
+            pool.now - time >= pool.limits.failedWriteMilliseconds
+        {
+            reportFailure()
+        }
         receive = nil
         timeout.take()?.cancel()
         abandon()
+    }
+
+    /// A request that may be repeated finds another server by itself, but a write cannot.
+    private func reportFailure() {
+        guard !request.isRepeatable, !pool.isStopped, let server else { return }
+        // The check is deferred, because the connection is still handling this exchange.
+        pool.after(0) { [pool] in pool.writeFailed(at: server) }
     }
 
     private func abandon() {
@@ -251,6 +263,7 @@ final class ServerExchange {
                 abandon()
                 return refused(mayReturn: pool.handle(refusal, from: server))
             }
+            if head.status >= 500 { reportFailure() }
             if isSetAside(head) { return }
             progress = .responding
             pool.responded(server, unlike: silent)

@@ -1,5 +1,6 @@
 import Bytes
 import HealthChecks
+import Listeners
 import Logging
 import NIOCore
 
@@ -106,11 +107,15 @@ final class ServerLink {
             return finishOpening(plainPort: rejecting)
         }
         opening?.ports.removeFirst()
+        // Only a slow lookup outlasts the timeout of connecting.
+        let slowLookup = pool.after(2 * pool.limits.connectMilliseconds) { [self] in becameSlow() }
         let connected = pool.dialler.connect(to: server.host, port: port, on: pool.eventLoop)
         connected.assumeIsolated().whenComplete { [self] result in
+            slowLookup.cancel()
             switch result {
             case .success(let channel): probe(channel, at: port)
             case .failure(let error):
+                if error is LookupError { opening?.ports = [] }
                 handle(.failed(reason: NetworkErrorText.reason(error)), at: port)
             }
         }
@@ -127,7 +132,10 @@ final class ServerLink {
         opening?.probe = probe
         opening?.hasConnected = true
         opening?.timers = [
-            pool.after(pool.limits.connectMilliseconds) { [self] in becameSlow() },
+            pool.after(pool.limits.connectMilliseconds) { [self] in
+                PacketSizes.shared.record(.stalled, at: channel.remoteAddress)
+                becameSlow()
+            },
             pool.after(pool.limits.openingMilliseconds) {
                 probe.fail(reason: "no response in time")
             },

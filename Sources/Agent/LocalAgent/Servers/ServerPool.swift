@@ -2,6 +2,7 @@ import AgentState
 import Bytes
 import ConsulProtocol
 import HTTP
+import Listeners
 import Logging
 import NIOCore
 import Platform
@@ -33,6 +34,10 @@ final class ServerPool {
     private var isProbing = false
     /// When the agent next tries to return to its home server.
     private var returnAt: Int64 = 0
+    /// When a failed write may next cause a check of readiness.
+    private var nextReadinessCheck = Int64.min
+    /// The listed hosts that have been looked up ahead of their use.
+    private var lookedUpHosts: Set<String> = []
     /// This machine's address, as the servers see it; nil before the first connection.
     private(set) var localAddress: String?
     /// How often the agent has moved to another cluster.
@@ -127,6 +132,14 @@ final class ServerPool {
     func use(_ learned: [HostPort], of roster: ServerRoster) {
         dialler.use(learned, of: roster)
         list.replaceLearned(with: learned)
+        lookUpAhead()
+    }
+
+    /// Looks new names up, so that the agent can still change servers when the name servers fail.
+    private func lookUpAhead() {
+        let hosts = Set(list.addresses.map(\.host))
+        for host in hosts.subtracting(lookedUpHosts) { _ = RemoteHost.lookUp(host, on: eventLoop) }
+        lookedUpHosts = hosts
     }
 
     func expect(_ cluster: ClusterTag, at servers: [HostPort]) {
@@ -188,8 +201,32 @@ final class ServerPool {
         }
         guard now >= returnAt else { return }
         returnAt = now + limits.returnMilliseconds
-        ask(inquiry("/readyz", at: home), bytesMax: limits.responseBytesMax) { [self] result in
-            if case .success(let response) = result, response.status == 200 { list.prefer(home) }
+        checkReadiness(of: home) { [self] isReady in if isReady { list.prefer(home) } }
+    }
+
+    private func checkReadiness(of server: HostPort, _ done: @escaping (Bool) -> Void) {
+        ask(inquiry("/readyz", at: server), bytesMax: limits.responseBytesMax) { result in
+            done((try? result.get().status) == 200)
+        }
+    }
+
+    /// Leaves a server at which a write has failed, if it is not ready and another one is. Status 500
+    /// alone proves nothing, since Consul's API also gives it to invalid requests.
+    func writeFailed(at server: HostPort) {
+        let others = list.addresses.filter { $0 != server }
+        guard server == list.current, !others.isEmpty, now >= nextReadinessCheck else { return }
+        nextReadinessCheck = now + limits.failedWriteMilliseconds
+        checkReadiness(of: server) { [self] isReady in
+            for other in isReady ? [] : others {
+                checkReadiness(of: other) { [self] isReady in
+                    guard isReady, list.current == server else { return }
+                    list.prefer(other)
+                    logger.warning(
+                        "left a server that is not ready, after a write failed there",
+                        metadata: ["server": "\(server.text)"]
+                    )
+                }
+            }
         }
     }
 
@@ -335,7 +372,10 @@ final class ServerPool {
         if server != list.current { links[server]?.closeUnused() }
     }
 
-    func connected(from address: String?) { localAddress = localAddress ?? address }
+    func connected(from address: String?) {
+        localAddress = localAddress ?? address
+        lookUpAhead()
+    }
 
     func failed(_ server: HostPort, reason: String) {
         postpone(server)

@@ -3,12 +3,15 @@ internal import Glibc
 /// Finds the addresses of host names, as the system does for all programs.
 package enum HostLookup {
     package enum Failure: Error, Sendable {
+        /// A name server has answered that the name does not exist.
+        case unknownHost
         /// The lookup failed; the text is the resolver's message.
         case unresolved(String)
         case noThread(DiskError)
 
         package var text: String {
             switch self {
+            case .unknownHost: "no such host"
             case .unresolved(let text): text
             case .noThread(let error): "\(error)"
             }
@@ -23,7 +26,7 @@ package enum HostLookup {
         var first: UnsafeMutablePointer<addrinfo>?
         let code = unsafe getaddrinfo(name, nil, &hints, &first)
         guard code == 0 else {
-            if code == EAI_NONAME { throw .unresolved("no such host") }
+            if code == EAI_NONAME { throw .unknownHost }
             throw .unresolved(unsafe String(cString: gai_strerror(code)))
         }
         defer { unsafe freeaddrinfo(first) }

@@ -57,6 +57,11 @@ package final class HostResolver: Sendable {
         return cached.addresses
     }
 
+    /// The addresses that the last successful lookup found, however long ago.
+    package func lastAddresses(of name: String) -> [String]? {
+        state.withLock { $0.cache[name]?.addresses }
+    }
+
     /// Starts a lookup, or joins the one in progress.
     /// - Parameter completion: runs on any thread, perhaps before this returns.
     package func lookUp(
@@ -138,6 +143,8 @@ package final class HostResolver: Sendable {
             state.cache[name] = (addresses, expiry)
         } else if caching.servesExpired {
             state.cache[name]?.expiryNanoseconds = expiry
+        } else if case .failure(.unknownHost) = found {
+            state.cache[name] = nil
         }
     }
 }

@@ -1,3 +1,4 @@
+import Listeners
 import NIOCore
 import Platform
 
@@ -10,13 +11,13 @@ final class HostNames {
         let owner: ObjectIdentifier
     }
 
-    private let entry: LoopEntry
+    private let loop: any EventLoop
     private let resolver: HostResolver
     /// The pending callbacks. They stay on the event loop, so `cancel` also stops a queued result.
     private var searches: [Search: (Found) -> Void] = [:]
 
-    init(_ entry: LoopEntry, _ limits: HealthCheckLimits) {
-        self.entry = entry
+    init(on loop: any EventLoop, _ limits: HealthCheckLimits) {
+        self.loop = loop
         let caching = HostResolver.Caching(
             milliseconds: limits.addressesMilliseconds,
             namesMax: limits.hostNamesMax,
@@ -29,21 +30,17 @@ final class HostNames {
     /// - Parameter owner: identifies the search for `cancel`. It must cancel the search before it
     ///   is released.
     func find(_ name: String, for owner: AnyObject, _ finish: @escaping (Found) -> Void) {
-        if let addresses = Self.addresses(in: name) ?? resolver.cachedAddresses(of: name) {
-            return finish(.success(addresses))
-        }
+        if let addresses = Self.addresses(in: name) { return finish(.success(addresses)) }
         let search = Search(name: name, owner: ObjectIdentifier(owner))
         searches[search] = finish
-        let names = NIOLoopBound(self, eventLoop: entry.loop)
-        resolver.lookUp(name, for: search.owner) { [entry] found in
-            entry.execute { names.value.finish(search, with: found) }
+        resolver.addresses(of: name, on: loop).assumeIsolated().whenComplete { [self] found in
+            let result = found.mapError { CheckError(NetworkErrorText.reason($0)) }
+            searches.removeValue(forKey: search)?(result)
         }
     }
 
     func cancel(_ name: String, for owner: AnyObject) {
-        let search = Search(name: name, owner: ObjectIdentifier(owner))
-        guard searches.removeValue(forKey: search) != nil else { return }
-        resolver.cancel(name, for: search.owner)
+        searches[Search(name: name, owner: ObjectIdentifier(owner))] = nil
     }
 
     /// The addresses that follow from the name itself. RFC 6761 reserves "localhost".
@@ -54,13 +51,4 @@ final class HostNames {
         return name.contains(":") && address.ipAddress == "::" ? [name, "0.0.0.0"] : [name]
     }
 
-    private func finish(_ search: Search, with found: HostResolver.Found) {
-        guard let finish = searches.removeValue(forKey: search) else { return }
-        let result = found.mapError { failure in
-            let reason =
-                if case .noThread(let error) = failure { error.reason } else { failure.text }
-            return CheckError("lookup \(search.name): \(reason)")
-        }
-        finish(result)
-    }
 }

@@ -1,3 +1,4 @@
+import Listeners
 import NIOCore
 import NIOPosix
 import Platform
@@ -17,11 +18,19 @@ package enum NetworkErrorText {
                 .map(reason) ?? "lookup \(error.host): no such host"
         case let error as SocketAddressError.UnknownHost:
             "lookup \(error.host): \(error.errorDescription.lowercased())"
+        case let error as LookupError: reason(ofLookup: error)
         case is SocketAddressError: "invalid address"
         case let error as ChannelError: reason(ofChannel: error)
         case _ where TLSErrorText.isOne(error): "tls: \(TLSErrorText.text(error))"
         default: String("\(error)".prefix(otherErrorCharactersMax))
         }
+    }
+
+    private static func reason(ofLookup error: LookupError) -> String {
+        if case .noThread(let cause) = error.failure {
+            return "lookup \(error.host): \(cause.reason)"
+        }
+        return "lookup \(error.host): \(error.failure.text)"
     }
 
     private static func reason(ofChannel error: ChannelError) -> String {

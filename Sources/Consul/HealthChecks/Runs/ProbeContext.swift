@@ -11,7 +11,7 @@ final class ProbeContext {
     init(_ entry: LoopEntry, _ settings: CheckRunnerSettings) {
         self.entry = entry
         limits = settings.limits
-        names = HostNames(entry, settings.limits)
+        names = HostNames(on: entry.loop, settings.limits)
         proxies = ProxyRules(environment: settings.environment)
         tls = TLSContexts(settings)
     }

@@ -4,6 +4,7 @@ import LMDB
 import Listeners
 package import NIOCore
 package import NIOPosix
+import Platform
 package import Replica
 import StateMachine
 import Synchronization
@@ -12,6 +13,7 @@ import Synchronization
 package final class ClientLoops: Sendable {
     package let group: MultiThreadedEventLoopGroup
     package let contexts: [LoopContext]
+    package let watchdog: WatchdogThread
 
     /// One event loop. Its replica handle is created on the loop and never leaves it.
     package struct LoopContext: Sendable {
@@ -25,8 +27,22 @@ package final class ClientLoops: Sendable {
     /// When a loop last ran its periodic task; monotonic milliseconds.
     final class LoopActivity: Sendable {
         private let ranAt = Atomic<Int64>(HostClock.monotonic())
+        /// The file in which the kernel describes the loop's thread.
+        private let statusPath = Mutex("")
 
         var last: Int64 { ranAt.load(ordering: .relaxed) }
+
+        /// Whether the thread runs, or waits only for a processor. It is true if /proc does not tell.
+        var isRunnable: Bool {
+            let status = FileSystem.textIfReadable(statusPath.withLock { $0 })
+            return status.split(separator: ")").last?.hasPrefix(" R") ?? true
+        }
+
+        /// Call it on the loop's thread.
+        func identifyThread() {
+            let number = FileSystem.textIfReadable("/proc/thread-self/stat").prefix { $0 != " " }
+            statusPath.withLock { $0 = "/proc/self/task/\(number)/stat" }
+        }
 
         func update() { ranAt.store(HostClock.monotonic(), ordering: .relaxed) }
     }
@@ -53,6 +69,7 @@ package final class ClientLoops: Sendable {
             let turns = NIOLoopBoundBox.makeEmptyBox(valueType: LoopTurns.self, eventLoop: loop)
             return LoopContext(loop: loop, inbox: inbox, replica: replica, turns: turns)
         }
+        watchdog = WatchdogThread(loops: contexts.map(\.activity))
     }
 
     /// Creates every loop's replica handle.
@@ -66,6 +83,7 @@ package final class ClientLoops: Sendable {
     ) async throws {
         for (number, context) in contexts.enumerated() {
             try await context.loop.submit {
+                context.activity.identifyThread()
                 let clock = HostClock.loopClock
                 context.replica.value = try ReplicaHandle(
                     loop: UInt8(number),
@@ -91,6 +109,7 @@ package final class ClientLoops: Sendable {
                 context.replica.value?.flushOutgoing()
             }
         }
+        try watchdog.start()
     }
 
     /// When the loop that is furthest behind last ran.
@@ -124,6 +143,7 @@ package final class ClientLoops: Sendable {
 
     /// Closes every connection and ends the threads.
     package func close() async throws {
+        watchdog.stop()
         for context in contexts {
             try await context.loop.submit { context.replica.value = nil }.get()
         }

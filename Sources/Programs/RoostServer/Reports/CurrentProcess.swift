@@ -12,7 +12,7 @@ extension ProcessParts {
     package static let current = {
         var parts = ProcessParts(
             startedAt: wallMilliseconds(),
-            host: { HostFacts.current() },
+            host: { [release = HostFacts.readRelease()] in HostFacts.current(release: release) },
             telemetry: { ProcessTelemetry.send(metrics: $0.metrics, changes: $0.changes) }
         )
         parts.runtime = HostFacts.runtime

@@ -15,13 +15,15 @@ extension HostFacts {
         return ["arch": architecture, "os": "linux", "cpu_count": count, "max_procs": count]
     }
 
+    /// The distribution's description. Unlike the other facts, it may have to come from a disk.
+    static func readRelease() -> [String: String] { fields(of: "/etc/os-release", separator: "=") }
+
     /// Reads the facts of this machine. What cannot be read is left out.
-    static func current() -> HostFacts {
+    static func current(release: [String: String]) -> HostFacts {
         var facts = HostFacts()
         facts.name = HostProcess.hostName
         facts.uptimeSeconds = Int(bootMilliseconds() / 1_000)
         facts.kernelVersion = lines(of: "/proc/sys/kernel/osrelease").first ?? ""
-        let release = fields(of: "/etc/os-release", separator: "=")
         facts.platform = release["ID"] ?? ""
         facts.platformVersion = release["VERSION_ID"] ?? ""
         facts.processorModel = fields(of: "/proc/cpuinfo", separator: ":")["model name"] ?? ""

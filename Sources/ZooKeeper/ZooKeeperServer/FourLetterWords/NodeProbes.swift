@@ -2,7 +2,7 @@ package import ZooKeeperProtocol
 
 /// How four-letter words get the figures that the front end does not keep.
 package struct NodeProbes: Sendable {
-    /// Measures the files and disk space in use, for `conf`, `dirs` and `mntr`.
+    /// Tells the files and disk space in use, for `conf`, `dirs` and `mntr`. It must not block.
     let usage: @Sendable () -> ProcessUsage
     /// Reads the counters of the node's other threads, for `mntr`. It must not block.
     let node: @Sendable () -> NodeReport

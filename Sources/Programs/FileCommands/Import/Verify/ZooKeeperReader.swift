@@ -2,6 +2,7 @@ import Bytes
 import ClientCommands
 import Crypto
 import Foundation
+import Listeners
 import LogCommands
 import NIOCore
 import NIOPosix
@@ -53,15 +54,12 @@ struct ZooKeeperReader {
         tls: ClientSecurity.Settings
     ) async throws -> any Channel {
         let name = tls.serverName ?? place.host
-        let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-            .connectTimeout(.seconds(5))
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try context?.addHandlers(to: channel, host: name)
-                    try channel.pipeline.syncOperations.addHandler(ReplyCollector())
-                }
-            }
-            .connect(host: place.host, port: place.port).get()
+        let loop = MultiThreadedEventLoopGroup.singleton.next()
+        let server = try await RemoteHost.lookUp(place.host, on: loop).get()
+        let channel = try await server.connect(port: place.port, timeout: .seconds(5)) { channel in
+            try context?.addHandlers(to: channel, host: name)
+            try channel.pipeline.syncOperations.addHandler(ReplyCollector())
+        }.get()
         var writer = ByteWriter()
         ConnectRequest(
             timeoutMilliseconds: sessionMilliseconds,

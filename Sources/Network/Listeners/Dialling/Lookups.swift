@@ -1,0 +1,54 @@
+package import NIOCore
+package import Platform
+
+/// A host name that has no address.
+package struct LookupError: Error, CustomStringConvertible {
+    package let host: String
+    package let failure: HostLookup.Failure
+
+    package var description: String { "failed to look up \(host): \(failure.text)" }
+}
+
+extension HostResolver {
+    static let shared = HostResolver(
+        caching: Caching(
+            milliseconds: DialLimits.lookupAgeMilliseconds,
+            namesMax: DialLimits.hostNamesMax,
+            servesExpired: false
+        ),
+        threadsMax: DialLimits.lookupsMax
+    )
+
+    /// Resolves a host to at least one numeric address, or fails with a `LookupError`. If the name
+    /// servers are slow or fail, the name keeps its last addresses.
+    package func addresses(
+        of host: String,
+        on loop: any EventLoop,
+        withinMilliseconds limit: Int64 = DialLimits.lookupMilliseconds
+    ) -> EventLoopFuture<[String]> {
+        // The resolver would refuse an address of a family in which there is only a loopback.
+        if SocketAddress(numericHost: host, port: 0) != nil {
+            return loop.makeSucceededFuture([host])
+        }
+        if let known = cachedAddresses(of: host) { return loop.makeSucceededFuture(known) }
+        let wait = lastAddresses(of: host) == nil ? limit : DialLimits.knownLookupMilliseconds
+        let found = loop.makePromise(of: Found.self)
+        let waiter = ObjectIdentifier(found.futureResult)
+        lookUp(host, for: waiter) { found.succeed($0) }
+        let timeout = loop.scheduleTask(in: .milliseconds(wait)) {}
+        // The timeout also completes when the event loop ends, so that no promise is leaked.
+        timeout.futureResult.whenComplete { _ in
+            self.cancel(host, for: waiter)
+            found.succeed(.failure(.unresolved("no response")))
+        }
+        return found.futureResult.flatMapThrowing { result in
+            timeout.cancel()
+            switch result {
+            case .success(let addresses): return addresses
+            case .failure(let failure):
+                if let last = self.lastAddresses(of: host) { return last }
+                throw LookupError(host: host, failure: failure)
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+import Glibc
+package import NIOCore
+import NIOPosix
+import Platform
+
+/// A host with its addresses, to which members, agents and commands open TCP connections.
+///
+/// This folder has the rules of dialling: a lookup has its own time limit and falls back on the
+/// last addresses, every connection notices a dead peer, and packets shrink where large ones are
+/// lost. Nothing here may block the event loop.
+///
+/// Map: `RemoteHost` connects. `Lookups` finds addresses, or fails with a `LookupError`.
+/// `PacketSizes` remembers the paths that lose large packets. `KeepAlive` has the socket options,
+/// and `DialLimits` the limits.
+package struct RemoteHost: Sendable {
+    package typealias Initializer = @Sendable (any Channel) throws -> Void
+
+    private let host: String
+    private let addresses: [String]
+    package let loop: any EventLoop
+
+    package init(host: String, addresses: [String], on loop: any EventLoop) {
+        (self.host, self.addresses, self.loop) = (host, addresses, loop)
+    }
+
+    package static func lookUp(_ host: String, on loop: any EventLoop) -> EventLoopFuture<
+        RemoteHost
+    > {
+        HostResolver.shared.addresses(of: host, on: loop).map {
+            RemoteHost(host: host, addresses: $0, on: loop)
+        }
+    }
+
+    /// - Parameter unacknowledgedMilliseconds: the connection fails if the peer's kernel is silent
+    ///   for this long about data or a keep-alive probe.
+    package func connect(
+        port: Int,
+        timeout: TimeAmount,
+        unacknowledgedMilliseconds: Int = DialLimits.unacknowledgedMilliseconds,
+        initialize: @escaping Initializer = { _ in }
+    ) -> EventLoopFuture<any Channel> {
+        let sockets = addresses.compactMap { try? SocketAddress(host: $0, port: port) }
+        var bootstrap = ClientBootstrap(group: loop)
+            .resolver(KnownAddresses(sockets: sockets, loop: loop))
+            .connectTimeout(timeout)
+            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
+            .keepingAlive(unacknowledgedMilliseconds: unacknowledgedMilliseconds)
+            .channelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    try channel.pipeline.syncOperations.addHandler(TimeoutWatch())
+                    try initialize(channel)
+                }
+            }
+        if let bytes = sockets.compactMap({ PacketSizes.shared.segmentBytesMax(to: $0) }).min() {
+            let option = NIOBSDSocket.Option(rawValue: TCP_MAXSEG)
+            bootstrap = bootstrap.channelOption(.tcpOption(option), value: SocketOptionValue(bytes))
+        }
+        let connecting = bootstrap.connect(host: host, port: port)
+        connecting.whenFailure { _ in
+            for socket in sockets { PacketSizes.shared.record(.unreachable, at: socket) }
+        }
+        return connecting
+    }
+}
+
+/// Gives NIO addresses that are known already, so that its timeout is that of connecting alone.
+private struct KnownAddresses: Resolver, Sendable {
+    let sockets: [SocketAddress]
+    let loop: any EventLoop
+
+    func initiateAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
+        loop.makeSucceededFuture(sockets.filter { $0.protocol == .inet })
+    }
+
+    func initiateAAAAQuery(host: String, port: Int) -> EventLoopFuture<[SocketAddress]> {
+        loop.makeSucceededFuture(sockets.filter { $0.protocol == .inet6 })
+    }
+
+    func cancelQueries() {}
+}
+
+/// Tells `PacketSizes` when the kernel gives a connection up.
+private final class TimeoutWatch: ChannelInboundHandler {
+    typealias InboundIn = NIOAny
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if (error as? IOError)?.errnoCode == ETIMEDOUT {
+            PacketSizes.shared.record(.timedOut, at: context.channel.remoteAddress)
+        }
+        context.fireErrorCaught(error)
+    }
+}

@@ -1,0 +1,67 @@
+import Logging
+package import Platform
+import Synchronization
+
+/// Disconnects the clients while an event loop is blocked, as by a page of the state that the disk
+/// does not deliver. Probes then fail at once, and a lock's holder learns that nobody watches its
+/// lock. Time in which a loop computes or waits for a processor does not count.
+package final class WatchdogThread: Sendable {
+    /// For how long a loop has been seen blocked since it last ran its periodic task.
+    private struct Stall {
+        var ranAt: Int64 = 0
+        var milliseconds: Int64 = 0
+    }
+
+    private let loops: [ClientLoops.LoopActivity]
+    private let stalls: Mutex<[Stall]>
+    private let sockets = Mutex(ServedSockets())
+    private let isDisconnecting = Atomic(false)
+    private let thread = RepeatingThread(named: "roost-watchdog", wakeup: AutoResetEvent())
+
+    init(loops: [ClientLoops.LoopActivity]) {
+        self.loops = loops
+        stalls = Mutex(loops.map { _ in Stall() })
+    }
+
+    /// Adds a listener whose connections these loops serve.
+    package func add(_ listener: (inout ServedSockets) -> Void) {
+        sockets.withLock { listener(&$0) }
+    }
+
+    func start() throws {
+        try thread.start {
+            self.turn()
+            return RuntimeLimits.watchdogMilliseconds
+        }
+    }
+
+    func stop() { thread.stop() }
+
+    private func turn() {
+        let isBlocked = longestStall() >= RuntimeLimits.blockedLoopMilliseconds
+        let wasBlocked = isDisconnecting.exchange(isBlocked, ordering: .relaxed)
+        guard isBlocked || wasBlocked else { return }
+        let logger = Logger(label: "roost")
+        guard isBlocked else { return logger.notice("the event loops run again") }
+        if !wasBlocked {
+            logger.error("an event loop is blocked, so clients are disconnected; check the disk")
+        }
+        do throws(DiskError) { try sockets.withLock { $0 }.disconnectClients() } catch {
+            if !wasBlocked { logger.error("failed to disconnect the clients: \(error)") }
+        }
+    }
+
+    /// Counts this thread's turns instead of the time, so that a pause of the process is no stall.
+    private func longestStall() -> Int64 {
+        stalls.withLock { stalls in
+            for (place, loop) in loops.enumerated() {
+                if stalls[place].ranAt != loop.last {
+                    stalls[place] = Stall(ranAt: loop.last)
+                } else if !loop.isRunnable {
+                    stalls[place].milliseconds += RuntimeLimits.watchdogMilliseconds
+                }
+            }
+            return stalls.map(\.milliseconds).max() ?? 0
+        }
+    }
+}
