@@ -31,6 +31,10 @@ package enum ClientLimits {
     // MARK: Connections
 
     static let connectTimeout = Duration.seconds(2)
+    /// If a lookup takes longer, connections go to the name's last address.
+    static let slowLookup = Duration.milliseconds(500)
+    /// Age at which that address is looked up again, unless a connection fails earlier.
+    static let lookupAge = Duration.seconds(30)
     /// The connections for ordinary requests to one server, which by default accepts 200 from an
     /// address. Further requests wait for their turn.
     static let ordinaryConnectionsMax = 32

@@ -44,9 +44,11 @@ final class HTTPTransport: Transport {
         let http: HTTPClient
         /// The version of the TLS files that these connections use.
         let securityNumber: Int
+        /// The address that these connections dial in place of the name.
+        let standIn: String?
 
-        init(_ configuration: HTTPClient.Configuration, securityNumber: Int) {
-            self.securityNumber = securityNumber
+        init(_ configuration: HTTPClient.Configuration, securityNumber: Int, standIn: String?) {
+            (self.securityNumber, self.standIn) = (securityNumber, standIn)
             // The default event loops on Apple's platforms do not support NIOSSL's client
             // certificates.
             let loops = MultiThreadedEventLoopGroup.singleton
@@ -63,6 +65,9 @@ final class HTTPTransport: Transport {
     /// HTTP client has no other way to verify a certificate against a different name, or to reach
     /// an IPv6 address with a zone.
     private let aliasedBase: String
+    /// The host in `aliasedBase`.
+    private let aliasedHost: String
+    private let rememberedHost: RememberedHost?
     private let watchesMax: Int
     private let lanes = Mutex<[APIRequest.Lane: Connections]>([:])
 
@@ -87,6 +92,8 @@ final class HTTPTransport: Transport {
         } else {
             aliasedBase = base
         }
+        aliasedHost = url?.host ?? host
+        rememberedHost = address.isSocket ? nil : RememberedHost(name: host)
         self.configuration = configuration
     }
 
@@ -95,6 +102,7 @@ final class HTTPTransport: Transport {
         request.url = aliasedBase + request.url.dropFirst(base.count)
         let used = security.current()
         do { return try await execute(request, lane: lane, with: used) } catch {
+            rememberedHost?.refresh(olderThan: ClientLimits.slowLookup)
             guard ConnectionFailure.isOfCertificate(error) else { throw error }
             let renewed = security.current(within: .zero)
             guard renewed.number != used.number else { throw error }
@@ -107,11 +115,22 @@ final class HTTPTransport: Transport {
         lane: APIRequest.Lane,
         with security: Renewable<Security>.Version
     ) async throws -> OpenResponse {
+        rememberedHost?.refresh(olderThan: ClientLimits.lookupAge)
+        let standIn = rememberedHost?.standIn
         let connections = lanes.withLock { lanes in
-            if let known = lanes[lane], known.securityNumber >= security.number { return known }
+            if let known = lanes[lane], known.securityNumber >= security.number,
+                known.standIn == standIn
+            {
+                return known
+            }
             var configuration = configuration(of: lane)
             configuration.tlsConfiguration = security.value.configuration
-            let connections = Connections(configuration, securityNumber: security.number)
+            if let standIn { configuration.dnsOverride = [aliasedHost: standIn] }
+            let connections = Connections(
+                configuration,
+                securityNumber: security.number,
+                standIn: standIn
+            )
             lanes[lane] = connections
             return connections
         }

@@ -1,0 +1,58 @@
+import Dispatch
+import NIOCore
+import Synchronization
+
+/// Keeps the address of a server's name, for the time in which the name servers are slow or fail.
+/// The HTTP client's own lookups count against its timeout for connecting.
+final class RememberedHost: Sendable {
+    private struct State {
+        var address: String?
+        var isDNSFailing = false
+        /// When the lookup in progress began, and when the last one ended.
+        var began: ContinuousClock.Instant?
+        var ended: ContinuousClock.Instant?
+    }
+
+    private let state = Mutex(State())
+    private let queue = DispatchQueue(label: "roost-lookup")
+    private let lookUp: @Sendable () -> String?
+
+    /// - Parameter lookUp: blocks, and returns nil if it finds no address.
+    init(lookUp: @escaping @Sendable () -> String?) { self.lookUp = lookUp }
+
+    /// Fails for a host that needs no name server.
+    convenience init?(name: String) {
+        guard name != "localhost", !name.contains(":"),
+            (try? SocketAddress(ipAddress: name, port: 0)) == nil
+        else { return nil }
+        self.init { try? SocketAddress.makeAddressResolvingHost(name, port: 0).ipAddress }
+    }
+
+    /// The address to dial in place of the name; nil while lookups work well.
+    var standIn: String? {
+        state.withLock { state in
+            let isSlow = state.began.map { .now - $0 > ClientLimits.slowLookup } ?? false
+            return state.isDNSFailing || isSlow ? state.address : nil
+        }
+    }
+
+    /// Looks the name up in the background, unless the last lookup is younger than `age`.
+    func refresh(olderThan age: Duration) {
+        let began = ContinuousClock.now
+        let isDue = state.withLock { state in
+            guard state.began == nil, state.ended.map({ began - $0 >= age }) ?? true else {
+                return false
+            }
+            state.began = began
+            return true
+        }
+        guard isDue else { return }
+        queue.async { [self] in
+            let found = lookUp()
+            let isFailing = found == nil || .now - began > ClientLimits.slowLookup
+            state.withLock {
+                $0 = State(address: found ?? $0.address, isDNSFailing: isFailing, ended: .now)
+            }
+        }
+    }
+}

@@ -1,0 +1,20 @@
+import Synchronization
+import Testing
+
+@testable import RoostClient
+
+@Suite(.timeLimit(.minutes(1))) struct RememberedHostTests {
+    @Test func `the last address stands in for a name only while its lookups fail`() async throws {
+        let answers = Mutex<(next: String?, later: String?)>(("192.0.2.1", nil))
+        let host = RememberedHost { answers.withLock { exchange(&$0.next, with: $0.later) } }
+        #expect(host.standIn == nil)
+        for expected in ["192.0.2.1", nil] {
+            while host.standIn != expected {
+                try Task.checkCancellation()
+                host.refresh(olderThan: .zero)
+                await Task.yield()
+            }
+            answers.withLock { $0.later = "192.0.2.2" }
+        }
+    }
+}
