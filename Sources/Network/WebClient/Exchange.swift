@@ -13,6 +13,7 @@ final class Exchange: AsyncSequence, AsyncIteratorProtocol, Sendable {
 
     private let connection: NIOLoopBound<HTTPConnection>
     private let origin: Origin
+    /// The longest pause within the body.
     private let silence: TimeAmount?
     /// The turn is given up when the response has ended.
     private let turn: Mutex<ConnectionPool.Turn?>
@@ -31,8 +32,12 @@ final class Exchange: AsyncSequence, AsyncIteratorProtocol, Sendable {
     deinit { if turn.withLock({ $0 != nil }) { connection.close() } }
 
     /// Completes the request that the connection has begun.
-    /// - Parameter deadline: when the head of the response must have arrived.
-    func response(to body: Body, deadline: NIODeadline) async throws -> HTTPClientResponse {
+    /// - Parameters:
+    ///   - deadline: when the head of the response must have arrived.
+    ///   - silence: the longest wait for that head after the request is sent.
+    func response(to body: Body, deadline: NIODeadline, silence: TimeAmount?) async throws
+        -> HTTPClientResponse
+    {
         // A body from a pipe may take longer than the idle timeout, so the deadline replaces it.
         connection.eventLoop.execute { [connection] in connection.value.close(at: deadline) }
         let isSent = try await send(body)

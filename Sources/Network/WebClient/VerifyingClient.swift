@@ -50,15 +50,24 @@ package final class VerifyingClient: Sendable {
     ///   - timeout: the time for the head of the last response.
     ///   - redirectsMax: the most redirects to follow. With 0, a redirect is returned like any
     ///     other response.
+    ///   - bodySilence: like `silence`, but only once the response has begun.
+    ///   - didConnect: is called before a server can have received the request.
     package func execute(
         _ first: HTTPClientRequest,
         timeout: TimeAmount,
-        redirectsMax: Int
+        redirectsMax: Int,
+        bodySilence: TimeAmount? = nil,
+        didConnect: () -> Void = {}
     ) async throws -> HTTPClientResponse {
         var request = first
         let deadline = NIODeadline.now() + timeout
         for _ in 0...redirectsMax {
-            let response = try await send(request, deadline: deadline)
+            let response = try await send(
+                request,
+                deadline: deadline,
+                bodySilence: bodySilence,
+                didConnect: didConnect
+            )
             guard redirectsMax > 0, let next = try Self.redirect(of: request, by: response) else {
                 return response
             }
@@ -69,7 +78,9 @@ package final class VerifyingClient: Sendable {
 
     private func send(
         _ request: HTTPClientRequest,
-        deadline: NIODeadline
+        deadline: NIODeadline,
+        bodySilence: TimeAmount?,
+        didConnect: () -> Void
     ) async throws -> HTTPClientResponse {
         guard let url = URLComponents(string: request.url), let origin = Origin(url) else {
             throw Failure.invalidURL
@@ -82,8 +93,14 @@ package final class VerifyingClient: Sendable {
         let body = try await Self.frame(request.body, in: &head)
         let turn = try await pool.turn(until: deadline)
         let connection = try await begin(head, at: origin, deadline: deadline)
-        let exchange = Exchange(on: connection, to: origin, turn: turn, silence: silence)
-        return try await exchange.response(to: body, deadline: deadline)
+        didConnect()
+        let exchange = Exchange(
+            on: connection,
+            to: origin,
+            turn: turn,
+            silence: silence ?? bodySilence
+        )
+        return try await exchange.response(to: body, deadline: deadline, silence: silence)
     }
 
     private static func frame(_ body: HTTPClientRequest.Body?, in head: inout HTTPRequestHead)

@@ -69,12 +69,14 @@ struct ConsulCall: Sendable {
             Terminal.printError("warning: ignored ROOST_HTTP_ADDR; consul reads CONSUL_HTTP_ADDR")
         }
         let named = environment["CONSUL_HTTP_ADDR"] ?? ServerAddress.local
-        let address = flags["http-addr"] ?? ClientVariables.addresses(in: named).first ?? named
+        let list = flags["http-addr"] ?? named
+        // CONSUL_HTTP_SSL wins over an address's scheme.
+        let addresses = ClientVariables.addresses(in: list).map {
+            String($0.trimmingPrefix(security.prefersTLS ? /(tcp|http):\/\// : /(tcp):\/\//))
+        }
         var client = try ConsulClient(
-            // CONSUL_HTTP_SSL wins over the address's scheme.
-            address: String(
-                address.trimmingPrefix(security.prefersTLS ? /(tcp|http):\/\// : /(tcp):\/\//)
-            ),
+            address: addresses.first ?? list,
+            others: Array(addresses.dropFirst()),
             security: security,
             token: access.secret(environment)
         )

@@ -14,7 +14,7 @@ struct Invocation {
     private static let clientFlags = ["--json", "--stale"]
     private static let clientOptions = [
         "--address", "--token", "--token-file", "--auth-file", "--ca-file", "--client-cert",
-        "--client-key", "--tls-server-name",
+        "--client-key", "--tls-server-name", "--timeout",
     ]
 
     /// Roost's commands by the words that users of other tools are likely to type.

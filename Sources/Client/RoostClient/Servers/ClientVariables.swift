@@ -35,8 +35,8 @@ package struct ClientVariables: Sendable {
         }.first
     }
 
-    /// The servers in the value of `HTTP_ADDR`; commands use the first. A socket's path may have
-    /// commas, unless another address follows it.
+    /// The servers in the value of `HTTP_ADDR`. A socket's path may have commas, unless another
+    /// address follows it.
     package static func addresses(in value: String) -> [String] {
         if value.hasPrefix("unix:"), !value.drop(while: { $0 != "," }).contains(":") {
             return [value]

@@ -5,7 +5,7 @@ import NIOHTTP1
 
 /// A server, with the headers and parameters that all requests to it carry.
 package struct ServerEndpoint: Sendable, CustomReflectable {
-    package let address: ServerAddress
+    package var address: ServerAddress
     /// The ACL token's secret, which is empty if there is no token.
     var token: String
     /// USER:PASSWORD of ZooKeeper's digest identities.

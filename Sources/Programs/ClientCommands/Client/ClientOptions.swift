@@ -1,7 +1,9 @@
 package import ArgumentParser
 import Foundation
 import Moments
+import NIOCore
 import RoostClient
+import Settings
 
 /// A command that talks to the server that its options name.
 package protocol ClientCommand: AsyncParsableCommand {
@@ -36,11 +38,24 @@ extension ConnectionOptions {
 package struct ClientOptions: ConnectionOptions {
     @Option(
         help: """
-            Server's HTTP address, or unix:///PATH. [environment: ROOST_HTTP_ADDR, \
-            CONSUL_HTTP_ADDR; default: http://127.0.0.1:8500]
+            Server's HTTP address, or unix:///PATH; several, separated by commas, are tried in \
+            turn. [environment: ROOST_HTTP_ADDR, CONSUL_HTTP_ADDR; default: http://127.0.0.1:8500]
             """
     )
     package var address: String?
+
+    @Option(
+        name: .customLong("timeout"),
+        help: .init(
+            """
+            Give a server up if its response does not begin, or pauses, for this long. \
+            [default: 60s; a snapshot or an export may take 24h to begin]
+            """,
+            valueName: "time"
+        ),
+        transform: ClientOptions.milliseconds(in:)
+    )
+    var timeoutMilliseconds: Int64?
 
     @OptionGroup package var tls: ClientSecurity
     @OptionGroup package var access: TokenOptions
@@ -50,6 +65,14 @@ package struct ClientOptions: ConnectionOptions {
     package var json = false
 
     package init() {}
+
+    @Sendable private static func milliseconds(in text: String) throws -> Int64 {
+        guard let seconds = Quantity.seconds(text), seconds >= 0.001 else {
+            throw ValidationError("use a time such as 500ms, 10s, 5m or 2h")
+        }
+        // The limit of 30 years keeps deadlines in nanoseconds from overflowing.
+        return Int64(min(seconds, 1e9) * 1_000)
+    }
 
     package var client: ConsulClient {
         get throws(CommandFailure) { try connect() }
@@ -64,13 +87,16 @@ package struct ClientOptions: ConnectionOptions {
         try ClientEnvironment.check()
         let environment = ProcessInfo.processInfo.environment
         let named = environment["ROOST_HTTP_ADDR"] ?? environment["CONSUL_HTTP_ADDR"]
-        let first = named.map { ClientVariables.addresses(in: $0).first ?? $0 }
+        let list = other ?? address ?? named ?? ServerAddress.local
+        let addresses = ClientVariables.addresses(in: list)
         var client = try ConsulClient(
-            address: other ?? address ?? first ?? ServerAddress.local,
+            address: addresses.first ?? list,
+            others: Array(addresses.dropFirst()),
             security: try tls.resolved(forCommand: environment),
             token: access.secret(environment),
             silenceSeconds: silenceSeconds
         )
+        client.givenTimeout = timeoutMilliseconds.map { .milliseconds($0) }
         let variables = ClientVariables(environment)
         client.endpoint.scope = variables.scope()
         if other == nil {

@@ -1,13 +1,14 @@
-import AsyncHTTPClient
 package import Foundation
 import Listeners
 import NIOCore
+import Platform
 package import RoostClient
 import TransportSecurity
 import WebClient
 
-/// Sends a command's requests to one server, without retries. Unlike the library's `Roost`, it
-/// verifies servers as the rest of the program does, and follows redirects as `consul` does.
+/// Sends a command's requests, and tries each of its servers at most once for each. Unlike the
+/// library's `Roost`, it verifies servers as the rest of the program does, and follows redirects as
+/// `consul` does.
 package struct ConsulClient: Sendable {
     package typealias Method = APIRequest.Method
     package typealias Response = APIResponse
@@ -22,23 +23,33 @@ package struct ConsulClient: Sendable {
     static let redirectsMax = 5
 
     let http: VerifyingClient
+    let servers: ServerChoice
+    /// The value of --timeout, which replaces the default time limits.
+    var givenTimeout: TimeAmount?
 
-    /// - Parameter silenceSeconds: a response fails if nothing of it arrives for this long.
+    /// - Parameters:
+    ///   - others: the addresses to try if the first one fails.
+    ///   - silenceSeconds: a response fails if nothing of it arrives for this long.
     package init(
         address: String,
+        others: [String] = [],
         security: ClientSecurity.Settings = ClientSecurity.Settings(),
         token: String = "",
         silenceSeconds: Int64? = nil
     ) throws(CommandFailure) {
-        guard let server = ServerAddress(address, prefersTLS: security.prefersTLS) else {
-            throw .badAddress(address)
+        let all = try ([address] + others).map { [security] text throws(CommandFailure) in
+            guard let server = ServerAddress(text, prefersTLS: security.prefersTLS) else {
+                throw .badAddress(text)
+            }
+            return server
         }
+        servers = ServerChoice(all)
         // A Unix socket has no TLS, whatever the environment says of other servers.
-        let security = server.isSocket ? ClientSecurity.Settings() : security
+        let security = all.allSatisfy(\.isSocket) ? ClientSecurity.Settings() : security
         // Named files are always read. The system's CAs are read only when TLS is used, which may
         // be after a redirect.
         let hasFiles = security.authority != nil || security.certificate != nil
-        let context = server.usesTLS || hasFiles ? try security.context() : nil
+        let context = all.contains(where: \.usesTLS) || hasFiles ? try security.context() : nil
         http = VerifyingClient(
             connectTimeout: .seconds(Self.connectSeconds),
             silence: silenceSeconds.map { .seconds($0) },
@@ -46,11 +57,11 @@ package struct ConsulClient: Sendable {
         ) {
             try context ?? security.context()
         }
-        endpoint = ServerEndpoint(server, token: token)
+        endpoint = ServerEndpoint(all[0], token: token)
     }
 
-    /// The server's address as users write it.
-    package var address: String { endpoint.address.text }
+    /// The address of the server in use, as users write it.
+    package var address: String { servers.current.text }
 
     var hasToken: Bool { endpoint.hasToken }
 
@@ -74,18 +85,13 @@ package struct ConsulClient: Sendable {
     package func send(_ request: APIRequest, timeoutSeconds: Int64 = Self.timeoutSeconds)
         async throws(CommandFailure) -> Response
     {
-        let blocks = request.lane == .blocking
-        let response: Response
-        do {
-            let reply = try await http.execute(
-                endpoint.httpRequest(for: request),
-                timeout: .seconds(blocks ? CommandLimits.blockingTimeoutSeconds : timeoutSeconds),
-                redirectsMax: Self.redirectsMax
-            )
-            inquiry?.record(reply.headers)
-            response = try await Response(collecting: reply)
-        } catch {
-            throw .unreachable(address: address, reason: Self.reason(of: error))
+        let own = TimeAmount.seconds(timeoutSeconds)
+        // A shorter limit of the caller, as for a lock's renewal, is never extended.
+        var timeout =
+            givenTimeout.map { timeoutSeconds < Self.timeoutSeconds ? min($0, own) : $0 } ?? own
+        if request.lane == .blocking { timeout = .seconds(CommandLimits.blockingTimeoutSeconds) }
+        let response = try await execute(request, timeout: timeout, bodySilence: bodySilence) {
+            try await Response(collecting: $0)
         }
         inquiry?.record(response, to: request.path, request.query)
         guard request.accepts(response.status) else {
@@ -132,6 +138,7 @@ package struct ConsulClient: Sendable {
             case VerifyingClient.Failure.tooManyRedirects: "too many redirects"
             case VerifyingClient.Failure.redirectWithoutTLS: "redirected from HTTPS to HTTP"
             case _ where TLSErrorText.isOne(error): "TLS: \(TLSErrorText.text(error))"
+            case let error as LookupError: "unknown host \(error.host): \(error.failure.text)"
             default: SocketErrorText.text(error)
             }
         }

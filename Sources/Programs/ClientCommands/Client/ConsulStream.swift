@@ -2,7 +2,6 @@ package import AsyncHTTPClient
 import NIOCore
 import NIOHTTP1
 package import RoostClient
-import WebClient
 
 extension HTTPClientResponse {
     /// The length of the body, if the server has announced it.
@@ -17,32 +16,26 @@ extension ConsulClient {
 
     /// Returns the response with its body unread. Every status but 200 is an error, whatever the
     /// request accepts.
-    /// - Parameter upload: a body of unknown length to send.
+    /// - Parameters:
+    ///   - upload: a body of unknown length to send.
+    ///   - mayPause: whether the body may be silent for any time, like a log.
     package func stream(
         _ asked: APIRequest,
-        upload: HTTPClientRequest.Body? = nil
+        upload: HTTPClientRequest.Body? = nil,
+        mayPause: Bool = false
     ) async throws(CommandFailure) -> HTTPClientResponse {
-        var request = endpoint.httpRequest(for: asked)
-        if let upload {
-            request.headers.add(name: "Transfer-Encoding", value: "chunked")
-            request.body = upload
-        }
-        let response: HTTPClientResponse
         var text = ""
-        do {
-            response = try await http.execute(
-                request,
-                timeout: .hours(Self.streamHours),
-                // A body that is streamed cannot be sent again.
-                redirectsMax: request.body == nil ? Self.redirectsMax : 0
-            )
-            inquiry?.record(response.headers)
+        let response = try await execute(
+            asked,
+            upload: upload,
+            timeout: givenTimeout ?? .hours(Self.streamHours),
+            bodySilence: mayPause ? nil : bodySilence
+        ) { response in
             if response.status != .ok {
                 let bytesMax = ClientLimits.refusalBytesMax
                 text = try await Response(collecting: response, bytesMax: bytesMax).text
             }
-        } catch {
-            throw .unreachable(address: address, reason: Self.reason(of: error))
+            return response
         }
         guard response.status == .ok else {
             throw .refused(status: response.status.code, text: text, what: asked.what)

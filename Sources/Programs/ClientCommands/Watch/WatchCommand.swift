@@ -69,7 +69,8 @@ struct WatchCommand: AsyncParsableCommand {
 
     private func server(_ reads: ConsulClient) throws -> WatchedServer {
         let silence = CommandLimits.streamSilenceSeconds
-        var streams = try options.connect(to: reads.address, silenceSeconds: silence)
+        let addresses = reads.servers.all.map(\.text).joined(separator: ",")
+        var streams = try options.connect(to: addresses, silenceSeconds: silence)
         (streams.endpoint.znodeAuth, streams.inquiry) = (reads.endpoint.znodeAuth, reads.inquiry)
         return WatchedServer(subject: try subject, reads: reads, streams: streams)
     }

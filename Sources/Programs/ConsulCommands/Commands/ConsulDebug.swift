@@ -132,7 +132,7 @@ enum ConsulDebug {
         var log: [UInt8] = []
         do {
             let request = APIRequest(.get, "/v1/agent/monitor", [("loglevel", "DEBUG")], what: "")
-            try await client.read(client.stream(request)) { piece in
+            try await client.read(client.stream(request, mayPause: true)) { piece in
                 log += piece
                 return log.count < CommandLimits.debugLogBytesMax
             }

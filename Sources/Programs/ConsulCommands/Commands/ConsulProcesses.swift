@@ -111,7 +111,10 @@ enum ConsulProcesses {
         var query: ConsulCall.Query = [("loglevel", call.flags["log-level"] ?? "INFO")]
         if call.flags.isOn("log-json") { query.append(("logjson", "true")) }
         let log = try await call.perform(or: "Error starting monitor") {
-            try await $0.stream(APIRequest(.get, "/v1/agent/monitor", query, what: "monitor"))
+            try await $0.stream(
+                APIRequest(.get, "/v1/agent/monitor", query, what: "monitor"),
+                mayPause: true
+            )
         }
         var begun = Data()
         // An error is reported like the stream's normal end, by the message below.
