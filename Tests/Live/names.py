@@ -38,8 +38,8 @@ class Query(BaseRequestHandler):
 class NameServer(ThreadingUDPServer):
     """resolv.conf cannot name a port, so it has a loopback address that no other test has."""
 
-    def __init__(self, directory):
-        address = "127.53.{}.{}".format(*divmod(free_port(), 256))
+    def __init__(self, directory, address=None):
+        address = address or "127.53.{}.{}".format(*divmod(free_port(), 256))
         self.addresses = {}  # of each name
         self.silent = set()  # names whose queries get no response
         self.ignored = set()  # those of them that were asked for

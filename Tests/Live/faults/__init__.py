@@ -4,6 +4,7 @@
     plan.py          the faults that a seed chooses
     injury.py        what each fault does to nodes, network and disks, and how it is undone
     members.py       an operator's faults: wiped, copied and old directories, changed addresses
+    surroundings.py  a machine's troubles: an unread log, a frozen volume, slow lookups, a small MTU, a proxy
     network.py       namespaces, and the switch between them (wire.c)
     nodes.py         the processes, their small disks, and their syncs (syncfault.c)
     history.py       what every client asked, when, and what it was told

@@ -4,7 +4,7 @@ import math
 import random
 import time
 
-from faults import members
+from faults import members, surroundings
 from faults.network import CLIENTS
 from faults.nodes import Cluster, Node, leader, request
 from faults.plan import Fault
@@ -35,8 +35,8 @@ class Injury:
         if self.fault.leader and (first := leader(self.cluster, 2)):
             self.victims = [first, *[v for v in self.victims if v is not first]]
             self.victims = self.victims[:len(self.fault.victims)]
-        if kind in members.FAULTS:
-            return f"{kind} {members.FAULTS[kind](self.cluster, self.dice)}"
+        if strike := (members.FAULTS | surroundings.FAULTS).get(kind):
+            return f"{kind} {strike(self.cluster, self.dice)}"
         if kind in CLUSTER_WIDE:
             return f"{kind} {CLUSTER_WIDE[kind](self)}".strip()
         for victim in self.victims:

@@ -40,6 +40,8 @@ class Network:
     def __init__(self, directory: Path, machines: int, seed: int) -> None:
         self.ports = range(machines + 1)
         self.subnets = dict.fromkeys(self.ports, 1)
+        # Peers reach these machines through a proxy at the clients' address.
+        self.proxied: set[int] = set()
         program = compile_c(Path(__file__).parent / "wire.c", directory / "wire")
         self.process = subprocess.Popen(
             [program, str(machines + 1), str(seed)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -64,7 +66,7 @@ class Network:
             self._change_peer_address("add", port)
 
     def peer_address(self, port: int) -> str:
-        return f"{NETWORK}.{self.subnets[port]}.{port + 1}"
+        return address(CLIENTS) if port in self.proxied else f"{NETWORK}.{self.subnets[port]}.{port + 1}"
 
     def _change_peer_address(self, verb: str, port: int) -> None:
         run("ip", "-n", f"n{port}", "address", verb, f"{self.peer_address(port)}/16",
@@ -106,6 +108,10 @@ class Network:
 
     def narrow(self, source: int, target: int, bytes_per_second: int) -> None:
         self._ask(f"rate {source} {target} {bytes_per_second}")
+        self.changed.add((source, target))
+
+    def limit_packets(self, source: int, target: int, size: int) -> None:
+        self._ask(f"size {source} {target} {size}")
         self.changed.add((source, target))
 
     def mend(self) -> None:

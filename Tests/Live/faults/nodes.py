@@ -1,5 +1,6 @@
 """The nodes: real processes, each in a network namespace and on a small disk of its own."""
 
+import contextlib
 import http.client
 import json
 import os
@@ -57,12 +58,12 @@ class Server:
                f"--advertise={self.peer_host}", f"--http-port={self.http[1]}"]
         return [str(self.binary), "server", *own, *ARGUMENTS, *self.arguments]
 
-    def start(self) -> None:
+    def start(self, output: int | None = None) -> None:
         self.paused = self.told_to_end = False
         self.log_began = self.log_path.stat().st_size if self.log_path.exists() else 0
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                [*self.network.command(self.number), *self.command()], stdout=log, stderr=log,
+                [*self.network.command(self.number), *self.command()], stdout=log, stderr=output or log,
                 stdin=subprocess.DEVNULL, env=self.environment, preexec_fn=die_with_parent)
 
     def alive(self) -> bool:
@@ -234,6 +235,7 @@ class Cluster:
                            mebibytes)
                       for name in self.ports]
         self.visitors: list[Server] = []
+        self.remedies = contextlib.ExitStack()
         servers = ",".join(f"{node.host}:{HTTP_PORT}" for node in self.nodes)
         self.agent = Agent("agent", {"agent": 2 * count + 1}, directory / "agent",
                            directory / "agent.log", self.network, binary, [f"--servers={servers}"],
@@ -278,6 +280,7 @@ class Cluster:
     def undo(self) -> list[str]:
         """Heals everything: network, disks, paused and ended processes; answers as revive."""
         self.network.mend()
+        self.remedies.close()
         self.dismiss_visitors()
         for node in self.nodes:
             node.sync_well()
@@ -295,6 +298,7 @@ class Cluster:
         return [text for text in found if text]
 
     def discard(self) -> None:
+        self.remedies.close()
         self.dismiss_visitors()
         if self.agent.alive():
             self.agent.kill()

@@ -4,7 +4,7 @@ import random
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-# How often each is chosen. injury.py and members.py say what each does.
+# How often each is chosen. injury.py, members.py and surroundings.py say what each does.
 KINDS = {
     "kill": 10, "vanish": 5, "pause": 10, "restart": 5, "kill-all": 2,
     "isolate": 10, "cut-off": 6, "deaf": 5, "mute": 5, "split": 8, "bridge": 3, "pair": 5,
@@ -12,10 +12,12 @@ KINDS = {
     "full-disk": 6, "transfer": 4, "full-leader": 3, "older-disk": 4, "lost-tail": 3,
     "wiped": 4, "copy": 3, "move": 6, "old-members": 3, "other-cluster": 3,
     "narrow-leader": 3, "falter": 4, "long-isolate": 2,
+    "stalled-log": 3, "frozen-volume": 3, "slow-lookups": 3, "small-mtu": 3, "proxy": 3,
 }
 # Struck alone: a cluster survives these only while its other members are well.
 ALONE = {"full-leader", "older-disk", "lost-tail", "wiped", "copy", "old-members", "other-cluster",
-         "narrow-leader", "falter", "long-isolate"}
+         "narrow-leader", "falter", "long-isolate", "stalled-log", "frozen-volume", "slow-lookups", "small-mtu",
+         "proxy"}
 WHOLE_CLUSTER = {"kill-all", "split", "bridge", "slow-net", "lossy-net", "transfer", "move", *ALONE}
 TOGETHER = [55, 33, 12]
 HOLD_SECONDS = (0.5, 7.0)

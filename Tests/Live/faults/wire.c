@@ -11,6 +11,7 @@
 //   mend FROM TO
 //   link FROM TO DELAY JITTER LOSS DOUBLE SWAP     microseconds, then permille
 //   rate FROM TO BYTES          per second, behind a queue of 0.1 s; `link` lifts the limit
+//   size FROM TO BYTES          longer packets are lost; `link` lifts the limit
 //   count                       answers: passed dropped delayed doubled swapped overflowed
 //
 // It ends with its standard input.
@@ -33,7 +34,7 @@
 enum { PORTS_MAX = 16, PACKET_MAX = 9216, WAITING_MAX = 16384, TURN_MAX = 64 };
 enum { LINE_MAX_BYTES = 256, QUEUE_MICROSECONDS = 100000 };
 
-struct link { int cut; long delay, jitter, loss, doubled, swapped, rate; uint64_t last, busy; };
+struct link { int cut; long delay, jitter, loss, doubled, swapped, rate, size; uint64_t last, busy; };
 struct packet { uint64_t due, order; int to; size_t size; char bytes[]; };
 
 static int ports, devices[PORTS_MAX];
@@ -102,6 +103,7 @@ static void forward(int from, const char *bytes, size_t size) {
     if (to < 0 || to >= ports) return;
     struct link *link = &links[from][to];
     if (link->cut || dice(1000) < link->loss) { dropped++; return; }
+    if (link->size > 0 && (long)size > link->size) { dropped++; return; }
     uint64_t at = now(), due = at + (uint64_t)(link->delay + dice(link->jitter + 1));
     if (link->rate > 0) {
         if (link->busy > at + QUEUE_MICROSECONDS) { dropped++; return; }
@@ -139,6 +141,9 @@ static void obey(const char *line) {
     } else if (sscanf(line, "rate %d %d %ld", &from, &to, &new.rate) == 3 && port(from)
                && port(to)) {
         links[from][to].rate = new.rate;
+    } else if (sscanf(line, "size %d %d %ld", &from, &to, &new.size) == 3 && port(from)
+               && port(to)) {
+        links[from][to].size = new.size;
     } else if (strncmp(line, "count", 5) == 0) {
         printf("%lu %lu %lu %lu %lu %lu\n", passed, dropped, delayed, doubled, swapped, overflowed);
         fflush(stdout);
