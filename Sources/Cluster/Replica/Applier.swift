@@ -288,6 +288,7 @@ package final class Applier {
         for result in results {
             report.addDigests(of: result)
             report.quotaExcesses += result.quotaExcesses
+            if result.changes.hasOnlyData { continue }
             for change in result.changes {
                 switch change {
                 case .member: concernsMembers = true

@@ -56,9 +56,7 @@ struct ApplyTransaction: ~Copyable {
     var view: StateView {
         @_lifetime(borrow self)
         get {
-            var view = StateView(transaction.reader, tables: tables)
-            view.budget = meter
-            return view
+            StateView(transaction.reader, tables: tables, budget: meter)
         }
     }
 

@@ -110,7 +110,8 @@ public final class Machine {
             protection: protection == summary.protection ? nil : protection,
             entries: applied,
             changes: batch.changes,
-            endsSessions: batch.changes.contains(where: \.endsSession),
+            endsSessions: !batch.changes.hasOnlyData
+                && batch.changes.contains(where: \.endsSession),
             marks: marks,
             digestSince: digestSince,
             records: batch.recorder?.writer.records ?? [],

@@ -11,6 +11,8 @@ public struct ChangeList: RandomAccessCollection, Equatable, Sendable {
 
     public var startIndex: Int { 0 }
     public private(set) var endIndex = 0
+    /// Whether only znodes and keys have changed, so that a search for other changes can be skipped.
+    public private(set) var hasOnlyData = true
 
     /// Whether the list holds so much that nobody should keep it for long.
     public var isLarge: Bool { headBytes >= PortionLimits.changeBytes / 8 }
@@ -30,6 +32,10 @@ public struct ChangeList: RandomAccessCollection, Equatable, Sendable {
     mutating func append(_ change: consuming Change, beside environment: Environment)
         throws(StateError)
     {
+        switch change {
+        case .znode, .key, .keyTree: break
+        default: hasOnlyData = false
+        }
         if headBytes < PortionLimits.changeBytes {
             headBytes += change.heapBytes
             head.append(change)

@@ -19,6 +19,13 @@ public struct StateView: ~Escapable {
         self.tables = tables
     }
 
+    @_lifetime(copy reader) @inline(__always)
+    init(_ reader: Reader, tables: StateTables, budget: StepBudget?) {
+        self.reader = reader
+        self.tables = tables
+        self.budget = budget
+    }
+
     /// The applied index, the digest, counts, and the indexes of Consul's tables.
     public var summary: StateSummary {
         get throws(StateError) {
