@@ -62,13 +62,14 @@ package enum HostProcess {
         }
         AuditFile.close(milliseconds: milliseconds)
         LogCopies.close(milliseconds: milliseconds)
+        // Standard error gets the full time even after a disk error, since it must have the cause.
         _ = ServerLog.flush(milliseconds: DaemonLimits.flushMilliseconds)
     }
 
     /// Like `finish`, for a process that may still print an error or a backtrace. That must not keep
     /// it alive if nobody reads standard error.
-    package static func finishBeforeExit() {
-        finish()
+    package static func finishBeforeExit(milliseconds: Int64 = DaemonLimits.flushMilliseconds) {
+        finish(milliseconds: milliseconds)
         if !ServerLog.flush(milliseconds: DaemonLimits.fatalFlushMilliseconds) {
             StandardStream.error.discard()
         }

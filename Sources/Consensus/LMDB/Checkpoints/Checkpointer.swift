@@ -171,8 +171,8 @@ package final class Checkpointer {
 
     // MARK: Steps
 
-    /// Takes one step, which is one commit that writes about `bytesMax` bytes. After an error
-    /// nothing has changed, and the step can be repeated.
+    /// Takes one step, which is one commit that writes about `bytesMax` bytes. If the disk is
+    /// full, nothing has changed, and the step can be repeated.
     package func advance(bytesMax: Int) throws(LMDBError) {
         try outlastingLopsidedFreeList { () throws(LMDBError) in try step(bytesMax: bytesMax) }
     }
@@ -285,7 +285,8 @@ package final class Checkpointer {
             throw error
         }
         self.record = record
-        if earlierViews.count < Self.earlierViewsMax { try shareNewestView() }
+        // Until the end of a merge the previous view serves too, so a failure only keeps old pages.
+        if earlierViews.count < Self.earlierViewsMax { try? shareNewestView() }
     }
 
     private func beginWriting() throws(LMDBError) -> WriteTransaction {

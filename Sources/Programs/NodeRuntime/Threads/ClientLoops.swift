@@ -32,10 +32,13 @@ package final class ClientLoops: Sendable {
 
         var last: Int64 { ranAt.load(ordering: .relaxed) }
 
-        /// Whether the thread runs, or waits only for a processor. It is true if /proc does not tell.
-        var isRunnable: Bool {
+        /// How many pages the thread has read from a disk. It is nil if the thread runs or waits only
+        /// for a processor, or if /proc does not tell.
+        var pagesReadWhileBlocked: Int? {
             let status = FileSystem.textIfReadable(statusPath.withLock { $0 })
-            return status.split(separator: ")").last?.hasPrefix(" R") ?? true
+            // The state follows the name, and the major faults come nine fields later (proc(5)).
+            let fields = status.split(separator: ")").last?.split(separator: " ") ?? []
+            return fields.count > 9 && fields[0] != "R" ? Int(fields[9]) : nil
         }
 
         /// Call it on the loop's thread.

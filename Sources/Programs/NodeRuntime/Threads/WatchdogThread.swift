@@ -6,9 +6,10 @@ import Synchronization
 /// does not deliver. Probes then fail at once, and a lock's holder learns that nobody watches its
 /// lock. Time in which a loop computes or waits for a processor does not count.
 package final class WatchdogThread: Sendable {
-    /// For how long a loop has been seen blocked since it last ran its periodic task.
+    /// For how long a loop has been seen blocked since it last ran its task, or got a page.
     private struct Stall {
         var ranAt: Int64 = 0
+        var pagesRead = 0
         var milliseconds: Int64 = 0
     }
 
@@ -57,7 +58,10 @@ package final class WatchdogThread: Sendable {
             for (place, loop) in loops.enumerated() {
                 if stalls[place].ranAt != loop.last {
                     stalls[place] = Stall(ranAt: loop.last)
-                } else if !loop.isRunnable {
+                } else if let pages = loop.pagesReadWhileBlocked {
+                    if exchange(&stalls[place].pagesRead, with: pages) != pages {
+                        stalls[place].milliseconds = 0
+                    }
                     stalls[place].milliseconds += RuntimeLimits.watchdogMilliseconds
                 }
             }

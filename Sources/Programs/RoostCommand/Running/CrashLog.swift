@@ -21,7 +21,8 @@ enum CrashLog {
                     "stack": text(of: crash_stack), "version": "\(Roost.configuration.version)",
                 ]
             )
-            HostProcess.finishBeforeExit()
+            // All four destinations together must take less than the 3 s that the handler waits.
+            HostProcess.finishBeforeExit(milliseconds: DaemonLimits.flushMilliseconds / 2)
             crash_proceed()
         }
     }
