@@ -32,7 +32,7 @@ package enum ClientLimits {
 
     static let connectTimeout = Duration.seconds(2)
     /// If a lookup takes longer, connections go to the name's last address.
-    static let slowLookup = Duration.milliseconds(500)
+    static let slowLookup = connectTimeout * 0.9
     /// Age at which that address is looked up again, unless a connection fails earlier.
     static let lookupAge = Duration.seconds(30)
     /// The connections for ordinary requests to one server, which by default accepts 200 from an

@@ -4,8 +4,13 @@ import Testing
 @testable import RoostClient
 
 @Suite(.timeLimit(.minutes(1))) struct RememberedHostTests {
-    @Test func `the last address stands in for a name only while its lookups fail`() async throws {
-        let answers = Mutex<(next: String?, later: String?)>(("192.0.2.1", nil))
+    @Test(arguments: [RememberedHost.Answer.denied, .address("192.0.2.2")])
+    func `the last address stands in for a name only while its lookups fail`(
+        recovered: RememberedHost.Answer
+    ) async throws {
+        let answers = Mutex(
+            (next: RememberedHost.Answer.address("192.0.2.1"), later: RememberedHost.Answer.failed)
+        )
         let host = RememberedHost { answers.withLock { exchange(&$0.next, with: $0.later) } }
         #expect(host.standIn == nil)
         for expected in ["192.0.2.1", nil] {
@@ -14,7 +19,7 @@ import Testing
                 host.refresh(olderThan: .zero)
                 await Task.yield()
             }
-            answers.withLock { $0.later = "192.0.2.2" }
+            answers.withLock { $0.later = recovered }
         }
     }
 }

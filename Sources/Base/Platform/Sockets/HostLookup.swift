@@ -3,7 +3,7 @@ internal import Glibc
 /// Finds the addresses of host names, as the system does for all programs.
 package enum HostLookup {
     package enum Failure: Error, Sendable {
-        /// A name server has answered that the name does not exist.
+        /// A name server has answered that the name has no address.
         case unknownHost
         /// The lookup failed; the text is the resolver's message.
         case unresolved(String)
@@ -18,6 +18,9 @@ package enum HostLookup {
         }
     }
 
+    /// EAI_NODATA, which glibc declares only with _GNU_SOURCE.
+    private static let noAddressCode: Int32 = -5
+
     /// The numeric addresses of a host, the preferred one first. Blocks, for many seconds if no DNS
     /// server answers.
     package static func addresses(of name: String) throws(Failure) -> [String] {
@@ -26,7 +29,7 @@ package enum HostLookup {
         var first: UnsafeMutablePointer<addrinfo>?
         let code = unsafe getaddrinfo(name, nil, &hints, &first)
         guard code == 0 else {
-            if code == EAI_NONAME { throw .unknownHost }
+            if code == EAI_NONAME || code == noAddressCode { throw .unknownHost }
             throw .unresolved(unsafe String(cString: gai_strerror(code)))
         }
         defer { unsafe freeaddrinfo(first) }

@@ -1,10 +1,17 @@
-import Dispatch
+import Foundation
 import NIOCore
 import Synchronization
 
 /// Keeps the address of a server's name, for the time in which the name servers are slow or fail.
 /// The HTTP client's own lookups count against its timeout for connecting.
 final class RememberedHost: Sendable {
+    enum Answer {
+        case address(String)
+        /// A name server says that the name has no address, so the last one may be another's by now.
+        case denied
+        case failed
+    }
+
     private struct State {
         var address: String?
         var isDNSFailing = false
@@ -15,17 +22,27 @@ final class RememberedHost: Sendable {
 
     private let state = Mutex(State())
     private let queue = DispatchQueue(label: "roost-lookup")
-    private let lookUp: @Sendable () -> String?
+    private let lookUp: @Sendable () -> Answer
 
-    /// - Parameter lookUp: blocks, and returns nil if it finds no address.
-    init(lookUp: @escaping @Sendable () -> String?) { self.lookUp = lookUp }
+    /// - Parameter lookUp: may block.
+    init(lookUp: @escaping @Sendable () -> Answer) { self.lookUp = lookUp }
 
     /// Fails for a host that needs no name server.
     convenience init?(name: String) {
         guard name != "localhost", !name.contains(":"),
             (try? SocketAddress(ipAddress: name, port: 0)) == nil
         else { return nil }
-        self.init { try? SocketAddress.makeAddressResolvingHost(name, port: 0).ipAddress }
+        self.init {
+            do {
+                return try SocketAddress.makeAddressResolvingHost(name, port: 0).ipAddress.map(
+                    Answer.address
+                ) ?? .denied
+            } catch {
+                let code = (error as? SocketAddressError.UnknownHost)?.errorCode
+                return [EAI_AGAIN, EAI_FAIL, EAI_SYSTEM].contains { Int($0) == code }
+                    ? .failed : .denied
+            }
+        }
     }
 
     /// The address to dial in place of the name; nil while lookups work well.
@@ -48,10 +65,15 @@ final class RememberedHost: Sendable {
         }
         guard isDue else { return }
         queue.async { [self] in
-            let found = lookUp()
-            let isFailing = found == nil || .now - began > ClientLimits.slowLookup
-            state.withLock {
-                $0 = State(address: found ?? $0.address, isDNSFailing: isFailing, ended: .now)
+            let answer = lookUp()
+            let isSlow = .now - began > ClientLimits.slowLookup
+            state.withLock { state in
+                (state.began, state.ended) = (nil, .now)
+                switch answer {
+                case .address(let address): (state.address, state.isDNSFailing) = (address, isSlow)
+                case .denied: state.address = nil
+                case .failed: state.isDNSFailing = true
+                }
             }
         }
     }

@@ -29,14 +29,22 @@ final class HostNames {
     /// Finds numeric addresses, the preferred one first. The result may come before this returns.
     /// - Parameter owner: identifies the search for `cancel`. It must cancel the search before it
     ///   is released.
-    func find(_ name: String, for owner: AnyObject, _ finish: @escaping (Found) -> Void) {
+    func find(
+        _ name: String,
+        for owner: AnyObject,
+        until deadline: NIODeadline,
+        _ finish: @escaping (Found) -> Void
+    ) {
         if let addresses = Self.addresses(in: name) { return finish(.success(addresses)) }
         let search = Search(name: name, owner: ObjectIdentifier(owner))
         searches[search] = finish
-        resolver.addresses(of: name, on: loop).assumeIsolated().whenComplete { [self] found in
-            let result = found.mapError { CheckError(NetworkErrorText.reason($0)) }
-            searches.removeValue(forKey: search)?(result)
-        }
+        // The service may have moved, so its last addresses get only the second half of the time.
+        let half = (deadline - .now()).nanoseconds / 2_000_000
+        resolver.addresses(of: name, on: loop, fallbackMilliseconds: half).assumeIsolated()
+            .whenComplete { [self] found in
+                let result = found.mapError { CheckError(NetworkErrorText.reason($0)) }
+                searches.removeValue(forKey: search)?(result)
+            }
     }
 
     func cancel(_ name: String, for owner: AnyObject) {

@@ -51,7 +51,7 @@ final class ServiceConnection {
     func open(until deadline: NIODeadline, _ onOpen: @escaping (Opened) -> Void) {
         self.deadline = deadline
         self.onOpen = onOpen
-        context.names.find(target.host, for: self) { found in
+        context.names.find(target.host, for: self, until: deadline) { found in
             switch found {
             case .success(let hosts): self.connect(toAnyOf: hosts)
             case .failure(let error): self.fail(CheckError("dial tcp: \(error.text)"))

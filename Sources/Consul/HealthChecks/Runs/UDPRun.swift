@@ -16,7 +16,7 @@ final class UDPRun: ProbeRun {
     }
 
     override func begin() {
-        context.names.find(address.host, for: self) { found in
+        context.names.find(address.host, for: self, until: deadline) { found in
             switch found {
             case .success(let hosts): self.connect(to: hosts.first ?? "")
             case .failure(let error): self.end(.critical("dial udp: \(error.text)"))

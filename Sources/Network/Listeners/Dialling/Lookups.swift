@@ -21,17 +21,19 @@ extension HostResolver {
 
     /// Resolves a host to at least one numeric address, or fails with a `LookupError`. If the name
     /// servers are slow or fail, the name keeps its last addresses.
+    /// - Parameter fallbackMilliseconds: how long to wait before those are used.
     package func addresses(
         of host: String,
         on loop: any EventLoop,
-        withinMilliseconds limit: Int64 = DialLimits.lookupMilliseconds
+        withinMilliseconds limit: Int64 = DialLimits.lookupMilliseconds,
+        fallbackMilliseconds: Int64 = DialLimits.knownLookupMilliseconds
     ) -> EventLoopFuture<[String]> {
         // The resolver would refuse an address of a family in which there is only a loopback.
         if SocketAddress(numericHost: host, port: 0) != nil {
             return loop.makeSucceededFuture([host])
         }
         if let known = cachedAddresses(of: host) { return loop.makeSucceededFuture(known) }
-        let wait = lastAddresses(of: host) == nil ? limit : DialLimits.knownLookupMilliseconds
+        let wait = lastAddresses(of: host) == nil ? limit : min(limit, fallbackMilliseconds)
         let found = loop.makePromise(of: Found.self)
         let waiter = ObjectIdentifier(found.futureResult)
         lookUp(host, for: waiter) { found.succeed($0) }
