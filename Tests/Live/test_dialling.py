@@ -22,28 +22,40 @@ def address_of(listener):
     return f"127.0.0.1:{listener.getsockname()[1]}"
 
 
-def test_a_command_tries_its_addresses_in_turn_but_repeats_no_write(launch, silent):
+def respond_once(listener, response):
+    def respond():
+        with listener.accept()[0] as client:
+            client.recv(4096)
+            client.sendall(response)
+            client.recv(1)
+    threading.Thread(target=respond, daemon=True).start()
+
+
+def test_a_command_passes_over_servers_that_are_down_or_hang(launch, silent):
     server = launch()
-    run(server, "kv", "put", "mode", "live", "--address", f"{free_address()},{server.http}")
-    hanging = ["--timeout", "3s", "--address", f"{address_of(silent)},{server.http}"]
-    assert "timed out" in error(server, "kv", "put", "mode", "twice", *hanging, code=2)
-    assert text(server, "kv", "get", "mode", *hanging).strip() == "live"
+    run(server, "kv", "put", "mode", "live", "--address", f"{free_address()},{address_of(silent)},{server.http}")
+    assert server.http in text(server, "status", "--address", f"{free_address()},{server.http}")
+
+
+@pytest.mark.parametrize("is_write", [False, True], ids=["read", "write"])
+def test_only_a_read_leaves_a_server_that_was_ready_and_then_hangs(launch, silent, is_write):
+    server = launch()
+    run(server, "kv", "put", "mode", "live")
+    respond_once(silent, b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+    hanging = ["--timeout", "5s", "--address", f"{address_of(silent)},{server.http}"]
+    if is_write:
+        assert "timed out" in error(server, "kv", "put", "mode", "twice", *hanging, code=3)
+    assert text(server, "kv", "get", "mode", *([] if is_write else hanging)).strip() == "live"
 
 
 def test_a_command_about_one_process_never_reaches_another(launch):
     server, closed = launch(), free_address()
-    assert closed in error(server, "reload", "--address", f"{closed},{server.http}", code=2)
+    assert closed in error(server, "reload", "--address", f"{closed},{server.http}", code=3)
 
 
 def test_a_download_that_stops_fails_and_leaves_no_file(launch, silent, tmp_path):
-    def respond():
-        with silent.accept()[0] as client:
-            client.recv(4096)
-            client.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\nX-Consul-Index: 1\r\n\r\n")
-            client.recv(1)
-
     server = launch()
-    threading.Thread(target=respond, daemon=True).start()
+    respond_once(silent, b"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\nX-Consul-Index: 1\r\n\r\n")
     words = ["snapshot", "save", tmp_path / "out.snap", "--timeout", "2s", "--address", address_of(silent)]
-    assert "timed out" in error(server, *words, code=2)
+    assert "timed out" in error(server, *words, code=3)
     assert not list(tmp_path.glob("out.snap*"))

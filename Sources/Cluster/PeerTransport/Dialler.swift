@@ -45,6 +45,8 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
 
 /// Opens connections to peers.
 enum Dialler {
+    static let packetSizes = PacketSizes(.eachPeer)
+
     /// Connects and exchanges greetings; then the handler made by `next` takes over the channel.
     static func connect(
         to address: PeerAddress,
@@ -123,7 +125,8 @@ enum Dialler {
         let connecting = known.connect(
             port: address.port,
             timeout: .milliseconds(limits.connectMilliseconds),
-            unacknowledgedMilliseconds: limits.unacknowledgedMilliseconds
+            unacknowledgedMilliseconds: limits.unacknowledgedMilliseconds,
+            sizes: packetSizes
         ) { channel in
             try security.dial(channel, expecting: name, secured)
             try channel.pipeline.syncOperations.addHandler(FirstReply(to: frame, response, limits))
@@ -133,7 +136,7 @@ enum Dialler {
         return connecting.flatMap { channel in
             let timeout = loop.scheduleTask(in: .milliseconds(milliseconds)) {
                 if channel.isActive {
-                    PacketSizes.shared.record(.stalled, at: channel.remoteAddress)
+                    packetSizes.recordLoss(at: channel.remoteAddress)
                 }
                 secured.fail(DialError.stalled)
                 response.fail(DialError.stalled)

@@ -172,7 +172,8 @@ final class OutboundPeerConnection: @unchecked Sendable {
             "connected to peer",
             metadata: ["peer": "\(address.name)", "address": "\(address.text)"]
         )
-        if let bytes = PacketSizes.shared.segmentBytesMax(to: channels.data.channel.remoteAddress) {
+        if let bytes = Dialler.packetSizes.segmentBytesMax(to: channels.data.channel.remoteAddress)
+        {
             shared.logger.notice(
                 "using small packets after a timeout; if this recurs, check the network's MTU",
                 metadata: ["peer": "\(address.name)", "segment_bytes": "\(bytes)"]

@@ -33,15 +33,18 @@ final class Exchange: AsyncSequence, AsyncIteratorProtocol, Sendable {
 
     /// Completes the request that the connection has begun.
     /// - Parameters:
-    ///   - deadline: when the head of the response must have arrived.
+    ///   - deadline: when the head of the response must have arrived. Each piece of a streamed
+    ///     body postpones it.
     ///   - silence: the longest wait for that head after the request is sent.
     func response(to body: Body, deadline: NIODeadline, silence: TimeAmount?) async throws
         -> HTTPClientResponse
     {
         // A body from a pipe may take longer than the idle timeout, so the deadline replaces it.
         connection.eventLoop.execute { [connection] in connection.value.close(at: deadline) }
-        let isSent = try await send(body)
-        let limit = silence.map { Swift.min(.now() + $0, deadline) } ?? deadline
+        let allowance = deadline - .now()
+        let isSent = try await send(body, allowingEachPiece: allowance)
+        let end = if case .chunked = body { NIODeadline.now() + allowance } else { deadline }
+        let limit = silence.map { Swift.min(.now() + $0, end) } ?? end
         guard case .head(let response) = try await part(until: limit) else {
             throw HTTPParserError.invalidInternalState
         }
@@ -55,7 +58,7 @@ final class Exchange: AsyncSequence, AsyncIteratorProtocol, Sendable {
     }
 
     /// - Returns: false if the server has responded or closed before the last piece.
-    private func send(_ body: Body) async throws -> Bool {
+    private func send(_ body: Body, allowingEachPiece allowance: TimeAmount) async throws -> Bool {
         switch body {
         case .whole(nil): break
         case .whole(let bytes?): return try await write([.body(.byteBuffer(bytes)), .end(nil)])
@@ -65,6 +68,9 @@ final class Exchange: AsyncSequence, AsyncIteratorProtocol, Sendable {
             guard try await write([]) else { return false }
             var pieces = source.makeAsyncIterator()
             while let piece = try await pieces.next(isolation: #isolation) {
+                connection.eventLoop.execute { [connection] in
+                    connection.value.close(at: .now() + allowance)
+                }
                 guard try await write([.body(.byteBuffer(piece))]) else { return false }
             }
         }

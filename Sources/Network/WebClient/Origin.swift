@@ -50,11 +50,18 @@ enum Origin: Hashable {
         beginning head: HTTPRequestHead,
         on loop: any EventLoop,
         timeout: TimeAmount,
+        unacknowledgedMilliseconds: Int,
         serverName: String?,
         context: () throws -> ClientContext
     ) throws -> EventLoopFuture<NIOLoopBound<HTTPConnection>> {
         @Sendable func connect(host: String, port: Int) -> EventLoopFuture<any Channel> {
-            RemoteHost.lookUp(host, on: loop).flatMap { $0.connect(port: port, timeout: timeout) }
+            RemoteHost.lookUp(host, on: loop).flatMap {
+                $0.connect(
+                    port: port,
+                    timeout: timeout,
+                    unacknowledgedMilliseconds: unacknowledgedMilliseconds
+                )
+            }
         }
         let open: @Sendable (any Channel) -> NIOLoopBound<HTTPConnection> = { channel in
             let connection = HTTPConnection(over: channel)

@@ -1,5 +1,6 @@
 package import AsyncHTTPClient
 import Foundation
+import Listeners
 package import NIOCore
 import NIOHTTP1
 import Synchronization
@@ -117,11 +118,15 @@ package final class VerifyingClient: Sendable {
     private func begin(_ head: HTTPRequestHead, at origin: Origin, deadline: NIODeadline)
         async throws -> NIOLoopBound<HTTPConnection>
     {
-        if let kept = try await pool.take(for: origin, beginning: head) { return kept }
+        // TCP's user timeout also ends an upload that a live server does not read, so an upload gets a
+        // connection without one. The kernel's own limits still notice a dead machine.
+        let isUpload = head.headers.contains(name: "Transfer-Encoding")
+        if !isUpload, let kept = try await pool.take(for: origin, beginning: head) { return kept }
         return try await origin.dial(
             beginning: head,
             on: pool.loop,
             timeout: min(connectTimeout, deadline - .now()),
+            unacknowledgedMilliseconds: isUpload ? 0 : DialLimits.unacknowledgedMilliseconds,
             serverName: serverName
         ) {
             try context.withLock { known in

@@ -60,18 +60,28 @@ import Testing
         }
     }
 
-    @Test func `segments shrink with timeouts, unless the peer is simply unreachable`() throws {
-        let (sizes, now) = (PacketSizes(), NIODeadline.now())
+    @Test func `a member's segments shrink with timeouts, unless it is simply unreachable`() throws
+    {
+        let sizes = PacketSizes(.eachPeer)
         let peer = try SocketAddress(ipAddress: "192.0.2.1", port: 8300)
-        let events: [PacketSizes.Event] = [
-            .stalled, .stalled, .timedOut, .timedOut, .unreachable, .timedOut,
-        ]
-        let chosen = events.map { event in
-            sizes.record(event, at: peer, now: now)
-            return sizes.segmentBytesMax(to: peer, now: now)
+        for bytes in [1_024, 536] {
+            sizes.recordLoss(at: peer)
+            #expect(sizes.segmentBytesMax(to: peer) == bytes)
         }
-        #expect(chosen == [1_024, 1_024, 1_024, 536, nil, 1_024])
-        #expect(sizes.segmentBytesMax(to: peer, now: now + .hours(1)) == nil)
+        #expect(try sizes.segmentBytesMax(to: .init(ipAddress: "192.0.2.2", port: 8300)) == nil)
+        #expect(sizes.segmentBytesMax(to: peer, now: .now() + .hours(1)) == nil)
+        sizes.recordUnreachable(peer)
+        #expect(sizes.segmentBytesMax(to: peer) == nil)
+    }
+
+    @Test func `an agent learns for all servers at once, and a command need not learn`() throws {
+        let (agent, command) = (PacketSizes(.allPeers), PacketSizes(.alwaysSmall))
+        let server = try SocketAddress(ipAddress: "192.0.2.1", port: 8300)
+        #expect(agent.segmentBytesMax(to: server) == nil)
+        agent.recordLoss()
+        agent.recordUnreachable(server)
+        #expect([agent, command].map { $0.segmentBytesMax(to: server) } == [536, 1_024])
+        #expect(try command.segmentBytesMax(to: .init(ipAddress: "::1", port: 8500)) == nil)
     }
 
     private final class Responses: Sendable {

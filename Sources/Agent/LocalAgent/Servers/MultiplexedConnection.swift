@@ -185,7 +185,7 @@ final class MultiplexedConnection: ChannelInboundHandler {
             write(.ping(HTTP2PingData(), ack: false), on: .rootStream)
             flush()
         case .suspect:
-            PacketSizes.shared.record(.stalled, at: context?.channel.remoteAddress)
+            link.pool.dialler.packetSizes.recordLoss()
             let canMove = streams.values.contains { $0.exchange?.isMovable == true }
             if canMove || !isRetired { link.pool.suspect(link.server) }
             // Behind a proxy a dead connection stays open, while a new one may reach a server.

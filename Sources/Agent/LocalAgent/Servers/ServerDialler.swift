@@ -27,6 +27,7 @@ enum ServerPort: Equatable {
 struct ServerDialler {
     var security: ServerSecurity?
     var peerSecurity: PeerPortDialler?
+    let packetSizes = PacketSizes(.allPeers)
     private let configuration: AgentConfiguration
     /// The peer addresses learned from the servers, and the list that they came from.
     private var learned: [HostPort] = []
@@ -125,11 +126,12 @@ struct ServerDialler {
             (http, peer) = (nil, peerSecurity(showsKey: showsKey))
         }
         let limits = configuration.limits
-        return RemoteHost.lookUp(host, on: eventLoop).flatMap { [http, peer] server in
+        return RemoteHost.lookUp(host, on: eventLoop).flatMap { [http, peer, packetSizes] server in
             server.connect(
                 port: port.number,
                 timeout: .milliseconds(limits.connectMilliseconds),
-                unacknowledgedMilliseconds: Int(limits.unacknowledgedMilliseconds)
+                unacknowledgedMilliseconds: Int(limits.unacknowledgedMilliseconds),
+                sizes: packetSizes
             ) { channel in
                 try http?.addHandlers(to: channel, host: host)
                 try peer?.addHandlers(to: channel, host: host)

@@ -2,6 +2,7 @@ import Bytes
 import Fairness
 import HTTP
 import HTTPServing
+import Listeners
 import NIOCore
 
 /// A request on its way to a server, and the response on its way back.
@@ -356,6 +357,7 @@ final class ServerExchange {
 
     private func timedOut() {
         guard let server = tried.last else { return }
+        if case .sent = progress { pool.dialler.packetSizes.recordLoss() }
         silent.append(server)
         abandon()
         let error = AgentError.timedOut(server: server.text)

@@ -133,7 +133,7 @@ final class ServerLink {
         opening?.hasConnected = true
         opening?.timers = [
             pool.after(pool.limits.connectMilliseconds) { [self] in
-                PacketSizes.shared.record(.stalled, at: channel.remoteAddress)
+                pool.dialler.packetSizes.recordLoss()
                 becameSlow()
             },
             pool.after(pool.limits.openingMilliseconds) {

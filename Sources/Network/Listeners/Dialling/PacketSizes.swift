@@ -7,39 +7,47 @@ import Synchronization
 /// smaller ones. The peer learns the size in TCP's handshake, so it holds in both directions. A
 /// wrong guess only costs a few more headers.
 package final class PacketSizes: Sendable {
-    package enum Event {
-        /// The peer's kernel did not acknowledge what was sent.
-        case timedOut
-        /// A response did not arrive, which may also mean that the peer hangs.
-        case stalled
-        /// No connection could be opened, so the packets' size was not at fault.
-        case unreachable
+    package enum Policy: Sendable {
+        /// For members, whose traffic is heavy: only the peer concerned gets smaller segments, in steps.
+        case eachPeer
+        /// For an agent, whose node fails before it could try each server and size: one loss gives all
+        /// servers the smallest segments.
+        case allPeers
+        /// For a command, which ends before it could learn: segments that leave the machine are small.
+        case alwaysSmall
     }
 
-    package static let shared = PacketSizes()
+    private let policy: Policy
+    private let losses = Mutex<[SocketAddress?: (count: Int, until: NIODeadline)]>([:])
 
-    private let losses = Mutex<[SocketAddress: (count: Int, until: NIODeadline)]>([:])
+    package init(_ policy: Policy) { self.policy = policy }
 
-    package func record(_ event: Event, at peer: SocketAddress?, now: NIODeadline = .now()) {
-        guard let peer else { return }
-        let until = now + .seconds(DialLimits.smallSegmentsSeconds)
+    /// Records that data was not acknowledged, or a response did not arrive, on an open connection.
+    package func recordLoss(at peer: SocketAddress? = nil, now: NIODeadline = .now()) {
+        let (key, until) = (key(of: peer), now + .seconds(DialLimits.smallSegmentsSeconds))
         losses.withLock { losses in
             losses = losses.filter { now < $0.value.until }
-            let count = losses[peer]?.count ?? 0
-            switch event {
-            case .timedOut: losses[peer] = (count + 1, until)
-            case .stalled: losses[peer] = (max(count, 1), until)
-            case .unreachable: losses[peer] = nil
-            }
+            losses[key] = ((losses[key]?.count ?? 0) + 1, until)
         }
     }
+
+    /// Records that no connection could be opened, so the packets' size was not at fault.
+    func recordUnreachable(_ peer: SocketAddress) { losses.withLock { $0[peer] = nil } }
 
     /// - Returns: nil if new connections leave the size to the kernel.
     package func segmentBytesMax(to peer: SocketAddress?, now: NIODeadline = .now()) -> Int? {
-        guard let peer, let loss = losses.withLock({ $0[peer] }), now < loss.until else {
+        if policy == .alwaysSmall {
+            let address = peer?.ipAddress ?? ""
+            return address == "::1" || address.hasPrefix("127.")
+                ? nil : DialLimits.smallSegmentBytes
+        }
+        guard let loss = losses.withLock({ $0[key(of: peer)] }), now < loss.until else {
             return nil
         }
-        let isPersistent = loss.count >= DialLimits.timeoutsBeforeSmallestSegments
-        return isPersistent ? DialLimits.smallestSegmentBytes : DialLimits.smallSegmentBytes
+        let isLastStep =
+            policy == .allPeers || loss.count >= DialLimits.timeoutsBeforeSmallestSegments
+        return isLastStep ? DialLimits.smallestSegmentBytes : DialLimits.smallSegmentBytes
     }
+
+    private func key(of peer: SocketAddress?) -> SocketAddress? { policy == .eachPeer ? peer : nil }
 }

@@ -33,10 +33,12 @@ package struct RemoteHost: Sendable {
 
     /// - Parameter unacknowledgedMilliseconds: the connection fails if the peer's kernel is silent
     ///   for this long about data or a keep-alive probe.
+    ///   With 0, only the kernel's own limits apply.
     package func connect(
         port: Int,
         timeout: TimeAmount,
         unacknowledgedMilliseconds: Int = DialLimits.unacknowledgedMilliseconds,
+        sizes: PacketSizes = PacketSizes(.alwaysSmall),
         initialize: @escaping Initializer = { _ in }
     ) -> EventLoopFuture<any Channel> {
         let sockets = addresses.compactMap { try? SocketAddress(host: $0, port: port) }
@@ -47,17 +49,17 @@ package struct RemoteHost: Sendable {
             .keepingAlive(unacknowledgedMilliseconds: unacknowledgedMilliseconds)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(TimeoutWatch())
+                    try channel.pipeline.syncOperations.addHandler(TimeoutWatch(sizes))
                     try initialize(channel)
                 }
             }
-        if let bytes = sockets.compactMap({ PacketSizes.shared.segmentBytesMax(to: $0) }).min() {
+        if let bytes = sockets.compactMap({ sizes.segmentBytesMax(to: $0) }).min() {
             let option = NIOBSDSocket.Option(rawValue: TCP_MAXSEG)
             bootstrap = bootstrap.channelOption(.tcpOption(option), value: SocketOptionValue(bytes))
         }
         let connecting = bootstrap.connect(host: host, port: port)
         connecting.whenFailure { _ in
-            for socket in sockets { PacketSizes.shared.record(.unreachable, at: socket) }
+            for socket in sockets { sizes.recordUnreachable(socket) }
         }
         return connecting
     }
@@ -83,9 +85,13 @@ private struct KnownAddresses: Resolver, Sendable {
 private final class TimeoutWatch: ChannelInboundHandler {
     typealias InboundIn = NIOAny
 
+    private let sizes: PacketSizes
+
+    init(_ sizes: PacketSizes) { self.sizes = sizes }
+
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         if (error as? IOError)?.errnoCode == ETIMEDOUT {
-            PacketSizes.shared.record(.timedOut, at: context.channel.remoteAddress)
+            sizes.recordLoss(at: context.channel.remoteAddress)
         }
         context.fireErrorCaught(error)
     }

@@ -23,7 +23,7 @@ package struct ConsulClient: Sendable {
     static let redirectsMax = 5
 
     let http: VerifyingClient
-    let servers: ServerChoice
+    var servers: ServerChoice
     /// The value of --timeout, which replaces the default time limits.
     var givenTimeout: TimeAmount?
 

@@ -93,6 +93,7 @@ struct NodeReport: Encodable {
 
     /// Reads the status, with rates that are measured over one second.
     static func measure(_ client: ConsulClient) async throws -> NodeReport {
+        let client = try await client.settled()
         let earlier = try await client.scrape()
         if earlier != nil { try await Task.sleep(for: .seconds(1)) }
         return try await read(client, since: earlier).report
@@ -103,6 +104,7 @@ struct NodeReport: Encodable {
         _ client: ConsulClient,
         since earlier: Scrape?
     ) async throws(CommandFailure) -> (report: NodeReport, scrape: Scrape?) {
+        let client = try await client.settled()
         let what = "reading the status"
         let leader = try await client.send(.get, "/v1/status/leader", what: what)
         let peers = try await client.send(.get, "/v1/status/peers", what: what)

@@ -101,7 +101,7 @@ package struct ImportJob {
         }
         for text in source.warnings { Terminal.printError("warning: \(source.name): \(text)") }
         try await refuseCollisions(with: renamed)
-        let limits = try await client.limits()
+        let limits = try await client.settled().limits()
         if let limit = limits?.valueBytesMax, longest.bytes > limit {
             throw CommandFailure.refused(
                 status: 413,
