@@ -163,11 +163,16 @@ public struct WriteTransaction: ~Copyable {
     }
 
     /// Removes `key`.
+    /// - Parameter isKnownToExist: spares a buffer the lookup in the file, which may read the disk.
     /// - Returns: whether it existed.
     @discardableResult
-    public mutating func delete(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
+    public mutating func delete(_ key: RawSpan, in table: Table, isKnownToExist: Bool = false)
+        throws(LMDBError) -> Bool
+    {
         try note(key, in: table)
-        if let buffered { return try buffered.delete(key, in: table) }
+        if let buffered {
+            return try buffered.delete(key, in: table, isKnownToExist: isKnownToExist)
+        }
         try keepForRollback(key, in: table)
         return try deleteInFile(key, in: table)
     }

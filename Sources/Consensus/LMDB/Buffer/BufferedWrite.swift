@@ -46,12 +46,12 @@ final class BufferedWrite {
     /// Leaves a deletion mark only if there is an older row to hide. Locks and queues constantly
     /// create and delete rows, and listing their parent's children would walk over every mark.
     /// - Returns: whether the row existed.
-    func delete(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
+    func delete(_ key: RawSpan, in table: Table, isKnownToExist: Bool) throws(LMDBError) -> Bool {
         guard key.byteCount > 0 else { throw .badKeySize(bytes: 0) }
         let own = draft.layer.find(key, hash: KeyIndex.hash(key, in: table), in: table)
         if own?.isDeleted == true { return false }
-        let isSaved = own?.isSaved(before: draft.owned.run) == true
-        if try isSaved ? true : isBelow(key, in: table) {
+        let needsMark = own?.isSaved(before: draft.owned.run) ?? isKnownToExist
+        if try needsMark ? true : isBelow(key, in: table) {
             try draft.put(key, nil, in: table)
             return true
         }

@@ -148,11 +148,13 @@ struct ApplyTransaction: ~Copyable {
     }
 
     @discardableResult
-    mutating func delete(_ key: RawSpan, in table: Table) throws(StateError) -> Bool {
+    mutating func delete(_ key: RawSpan, in table: Table, isKnownToExist: Bool = false)
+        throws(StateError) -> Bool
+    {
         meter?.take(steps: ReadSteps.perRow)
         effect = XXH64.hash(key, seed: ~effect)
         do throws(LMDBError) {
-            return try transaction.delete(key, in: table)
+            return try transaction.delete(key, in: table, isKnownToExist: isKnownToExist)
         } catch {
             throw .storage(error)
         }

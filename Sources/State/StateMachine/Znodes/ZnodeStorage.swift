@@ -120,7 +120,7 @@ extension ApplyTransaction {
         for piece in 0..<BlobPlace.pieceCount(byteCount) {
             var key = KeyBuffer()
             id.appendKey(piece: piece, to: &key)
-            try delete(key.span, in: tables.blobs)
+            try delete(key.span, in: tables.blobs, isKnownToExist: true)
         }
     }
 
