@@ -171,6 +171,7 @@ package struct Consensus: ~Copyable {
         requestConfirmation()
         try raiseLevelIfDue()
         let applied = node.status().applied
+        tasks.stalls.tick(commit: node.commit, applied: applied, now: self.now)
         for task in tasks.tick(now: self.now, wall: wall, term: leadership.term, applied: applied) {
             try perform(task, &effects)
         }

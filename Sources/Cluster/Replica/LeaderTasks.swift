@@ -13,6 +13,8 @@ struct LeaderTasks {
     /// This leader's first entry, once it is committed.
     var termStart: LogIndex?
     private var leases = ExpiryClock<Lease>()
+    /// The time by which the clock of `leases` is behind.
+    var stalls = ApplyStalls()
     /// Consul sessions whose end is proposed, and that have not been renewed since.
     private var ending: Set<Lease> = []
     /// The end of the log after these tasks last proposed something in this term.
@@ -56,6 +58,7 @@ struct LeaderTasks {
 
     /// - Parameter now: milliseconds of a `RunningClock`, here and below.
     mutating func renew(_ heartbeats: Heartbeats, now: Int64) {
+        let now = now - stalls.milliseconds
         for session in heartbeats.zooKeeper { leases.renew(.zooKeeper(session), now: now) }
         for session in heartbeats.consul { leases.renew(.consul(session), now: now) }
         for check in heartbeats.checks { leases.renew(.check(check), now: now) }
@@ -86,7 +89,7 @@ struct LeaderTasks {
     private mutating func update(_ change: LeaseChange, now: Int64) {
         switch change {
         case .started(let lease, let duration, let holder):
-            leases.start(lease, duration: duration, holder: holder, now: now)
+            leases.start(lease, duration: duration, holder: holder, now: now - stalls.milliseconds)
         case .ended(let lease):
             leases.stop(lease)
             ending.remove(lease)
@@ -123,7 +126,7 @@ struct LeaderTasks {
     }
 
     private mutating func endLeases(now: Int64, term: Term) -> [Action] {
-        let expired = leases.expired(now: now)
+        let expired = leases.expired(now: now - stalls.milliseconds)
         guard !expired.isEmpty else { return [] }
         var commands: [[UInt8]] = []
         var critical: [CheckKey] = []
