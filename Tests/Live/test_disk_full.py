@@ -320,7 +320,7 @@ def test_a_large_delete_makes_room_on_a_full_disk(disk, kind, pages, machine, la
     if kind == "btrfs":
         require_recent_btrfs()
     mebibytes = 2048 if is_long else 80
-    place = disk(kind, mebibytes * 4 + 130)
+    place = disk(kind, mebibytes * 4 + 450)  # The log stops growing before it takes the room of two snapshots.
     server = launch(data=place / "data", arguments=NO_SNAPSHOTS, preload=machine, environment={"MACHINE_PAGE_BYTES": str(pages)})
     connection = consul_connection(server.http, 60)
     count = mebibytes * MEBIBYTE // len(LARGE) + 1
