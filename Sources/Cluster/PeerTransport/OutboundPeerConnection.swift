@@ -71,8 +71,8 @@ final class OutboundPeerConnection: @unchecked Sendable {
 
     func dialNow() { loop.execute { self.dial() } }
 
-    /// Closes the connections unless their process answers a new greeting. An open connection proves
-    /// nothing, because a proxy keeps it open after the peer's machine has restarted.
+    /// Closes the connections unless their process answers a new greeting. An open connection
+    /// proves nothing, because a proxy keeps it open after the peer's machine has restarted.
     func probe() {
         loop.execute { [self] in
             guard let channels, let address, !exchange(&isProbing, with: true) else { return }

@@ -4,7 +4,8 @@ import Raft
 /// such an entry, so that time must not count against their leases.
 struct ApplyStalls {
     private(set) var milliseconds: Int64 = 0
-    /// The applied index while later entries are committed, and the first and last tick that saw it.
+    /// The applied index while later entries are committed, and the first and last tick that saw
+    /// it.
     private var stall: (applied: LogIndex, since: Int64, last: Int64)?
 
     mutating func tick(commit: LogIndex, applied: LogIndex, now: Int64) {

@@ -107,8 +107,8 @@ package struct ReplicaLimits: Sendable {
     static let absenceMilliseconds: Int64 = 2_000
     /// Raft's ticks after which a member repeats its health, if that has not changed.
     static let healthTicks = 5
-    /// The part of an entry's time to apply that does not count against leases. It has an end, so that
-    /// they expire even if the leader's state hangs.
+    /// The part of an entry's time to apply that does not count against leases. It has an end, so
+    /// that they expire even if the leader's state hangs.
     static let discountedStallMilliseconds: ClosedRange<Int64> = 1_000...120_000
     /// For how many ticks a member that was allowed to stop counts as stopping, unless it restarts.
     package static let grantedStopTicks = 400

@@ -118,8 +118,8 @@ package final class VerifyingClient: Sendable {
     private func begin(_ head: HTTPRequestHead, at origin: Origin, deadline: NIODeadline)
         async throws -> NIOLoopBound<HTTPConnection>
     {
-        // TCP's user timeout also ends an upload that a live server does not read, so an upload gets a
-        // connection without one. The kernel's own limits still notice a dead machine.
+        // TCP's user timeout also ends an upload that a live server does not read, so an upload
+        // gets a connection without one. The kernel's own limits still notice a dead machine.
         let isUpload = head.headers.contains(name: "Transfer-Encoding")
         if !isUpload, let kept = try await pool.take(for: origin, beginning: head) { return kept }
         return try await origin.dial(

@@ -29,8 +29,8 @@ package enum RuntimeLimits {
     /// page fault per `prefetchEntriesPerFaultMax` entries.
     static let prefetchSampleEntries = 128
     static let prefetchEntriesPerFaultMax = 8
-    /// How often the event loops are checked, and how long one may be blocked before the clients are
-    /// disconnected.
+    /// How often the event loops are checked, and how long one may be blocked before the clients
+    /// are disconnected.
     static let watchdogMilliseconds: Int64 = 500
     static let blockedLoopMilliseconds: Int64 = 5_000
     /// Each prefetch thread takes one of the state's 126 reader slots.

@@ -210,8 +210,8 @@ final class ServerPool {
         }
     }
 
-    /// Leaves a server at which a write has failed, if it is not ready and another one is. Status 500
-    /// alone proves nothing, since Consul's API also gives it to invalid requests.
+    /// Leaves a server at which a write has failed, if it is not ready and another one is. Status
+    /// 500 alone proves nothing, since Consul's API also gives it to invalid requests.
     func writeFailed(at server: HostPort) {
         let others = list.addresses.filter { $0 != server }
         guard server == list.current, !others.isEmpty, now >= nextReadinessCheck else { return }

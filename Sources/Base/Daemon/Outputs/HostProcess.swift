@@ -66,8 +66,8 @@ package enum HostProcess {
         _ = ServerLog.flush(milliseconds: DaemonLimits.flushMilliseconds)
     }
 
-    /// Like `finish`, for a process that may still print an error or a backtrace. That must not keep
-    /// it alive if nobody reads standard error.
+    /// Like `finish`, for a process that may still print an error or a backtrace. That must not
+    /// keep it alive if nobody reads standard error.
     package static func finishBeforeExit(milliseconds: Int64 = DaemonLimits.flushMilliseconds) {
         finish(milliseconds: milliseconds)
         if !ServerLog.flush(milliseconds: DaemonLimits.fatalFlushMilliseconds) {

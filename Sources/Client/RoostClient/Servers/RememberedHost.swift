@@ -7,7 +7,8 @@ import Synchronization
 final class RememberedHost: Sendable {
     enum Answer {
         case address(String)
-        /// A name server says that the name has no address, so the last one may be another's by now.
+        /// A name server says that the name has no address, so the last one may be another's by
+        /// now.
         case denied
         case failed
     }

@@ -8,12 +8,14 @@ import Synchronization
 /// wrong guess only costs a few more headers.
 package final class PacketSizes: Sendable {
     package enum Policy: Sendable {
-        /// For members, whose traffic is heavy: only the peer concerned gets smaller segments, in steps.
+        /// For members, whose traffic is heavy: only the peer concerned gets smaller segments, in
+        /// steps.
         case eachPeer
-        /// For an agent, whose node fails before it could try each server and size: one loss gives all
-        /// servers the smallest segments.
+        /// For an agent, whose node fails before it could try each server and size: one loss gives
+        /// all servers the smallest segments.
         case allPeers
-        /// For a command, which ends before it could learn: segments that leave the machine are small.
+        /// For a command, which ends before it could learn: segments that leave the machine are
+        /// small.
         case alwaysSmall
     }
 

@@ -32,8 +32,8 @@ package final class ClientLoops: Sendable {
 
         var last: Int64 { ranAt.load(ordering: .relaxed) }
 
-        /// How many pages the thread has read from a disk. It is nil if the thread runs or waits only
-        /// for a processor, or if /proc does not tell.
+        /// How many pages the thread has read from a disk. It is nil if the thread runs or waits
+        /// only for a processor, or if /proc does not tell.
         var pagesReadWhileBlocked: Int? {
             let status = FileSystem.textIfReadable(statusPath.withLock { $0 })
             // The state follows the name, and the major faults come nine fields later (proc(5)).

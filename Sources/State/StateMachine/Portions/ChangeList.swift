@@ -11,7 +11,8 @@ public struct ChangeList: RandomAccessCollection, Equatable, Sendable {
 
     public var startIndex: Int { 0 }
     public private(set) var endIndex = 0
-    /// Whether only znodes and keys have changed, so that a search for other changes can be skipped.
+    /// Whether only znodes and keys have changed, so that a search for other changes can be
+    /// skipped.
     public private(set) var hasOnlyData = true
 
     /// Whether the list holds so much that nobody should keep it for long.
