@@ -23,7 +23,7 @@ import ZooKeeperProtocol
         let data = "\(top)/data"
         try make(data, linkedTo: linksData ? "\(top)/a" : nil, kibibytes: 32)
         try make(DataDirectory.logPath(data), linkedTo: linksLog ? "\(top)/b" : nil, kibibytes: 128)
-        let usage = ProcessProbe.usage(dataDirectory: data)
+        let usage = ProcessProbe.usage(dataDirectory: data)()
         #expect((32 << 10..<128 << 10).contains(usage.dataBytes))
         #expect((128 << 10..<160 << 10).contains(usage.logBytes))
     }
