@@ -13,6 +13,7 @@ import Platform
 import Raft
 import RaftStore
 import Replica
+import ReplicaMetrics
 import StateMachine
 import Synchronization
 package import ZooKeeperServer
@@ -38,8 +39,36 @@ package final class Exporter: Sendable {
     }
 
     /// Exports a snapshot for a client. Unless `isStale`, the copy has all writes acknowledged
-    /// before the call.
+    /// before the call. If the disk hangs, the export fails, so that the client can try another
+    /// server.
     package func respond(isStale: Bool) async -> ExportResponse {
+        // A task group would wait for the export that hangs.
+        let (responses, first) = AsyncStream.makeStream(of: ExportResponse.self)
+        let exporting = Task { first.yield(await export(isStale: isStale)) }
+        let watching = Task {
+            try await waitForStall()
+            first.yield(.failure(.text(500, "this server's disk does not respond; use another")))
+        }
+        defer {
+            exporting.cancel()
+            watching.cancel()
+        }
+        for await response in responses { return response }
+        return .failure(.text(500, ExportError.stopping.description))
+    }
+
+    /// Returns when the Raft thread has stood still for long. A pause of the process does not
+    /// count.
+    private func waitForStall() async throws {
+        var seconds = 0
+        while seconds < SnapshotTransferLimits.stalledExportSeconds {
+            let before = engine.counters.raftTickedAt
+            try await Task.sleep(for: .seconds(1))
+            seconds = engine.counters.raftTickedAt == before ? seconds + 1 : 0
+        }
+    }
+
+    private func export(isStale: Bool) async -> ExportResponse {
         do {
             if !isStale { try await engine.replicaClient.barrier() }
             let copy = try await copy()
@@ -58,6 +87,8 @@ package final class Exporter: Sendable {
             return .failure(.text(error.status, error.description))
         } catch let error as AdminError {
             return .failure(.text(500, error.text))
+        } catch is CancellationError {
+            return .failure(.text(500, ExportError.stopping.description))
         } catch {
             logFailure(error)
             return .failure(.text(500, "\(error)"))

@@ -3,6 +3,8 @@ enum SnapshotTransferLimits {
     /// Concurrent exports of the state, and the disk space that must stay free beside one.
     static let exportsMax = 2
     static let exportFreeBytesMin = 32 << 20
+    /// An export fails once the Raft thread has waited this long for the disk.
+    static let stalledExportSeconds = 10
     /// The disk space for a restore, as a multiple of its state's size. It covers the log, the
     /// staged rows and the last step.
     static let restoreCopies = 4

@@ -75,6 +75,8 @@ def freeze_volume(cluster: Cluster, dice: random.Random) -> str:
         for path in "/v1/agent/metrics", "/v1/catalog/nodes?stale":
             demand(cluster, f"{node.name} serves {path}", lambda path=path: request(node, "GET", path) == 200)
         demand_write(cluster, cluster.agent, "beside a frozen volume")
+        demand(cluster, f"{node.name} refuses a snapshot",
+               lambda: node.administer("snapshot", "save", "--stale", f"{cluster.directory}/frozen.snap"))
     finally:
         run("fsfreeze", "--unfreeze", node.disk)
     return node.name
