@@ -69,9 +69,10 @@ public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConverti
     public static let ten = ClusterLevel(10)
     public static let eleven = ClusterLevel(11)
     public static let twelve = ClusterLevel(12)
+    public static let thirteen = ClusterLevel(13)
 
     public static let oldest = one
-    public static let newest = twelve
+    public static let newest = thirteen
     /// The levels that this version can apply.
     public static let supported = oldest...newest
 

@@ -20,7 +20,7 @@ from harness.servers import http_get
 from harness.common.rolling import caught_up
 from harness.waiting import eventually
 
-NEWEST_LEVEL = 12
+NEWEST_LEVEL = 13
 
 
 def without_own_variables(environment):
