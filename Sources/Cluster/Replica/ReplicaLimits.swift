@@ -67,9 +67,8 @@ package struct ReplicaLimits: Sendable {
     package var quietBatchBytesMax = 1 << 20
     /// The most bytes of keys and values in the results of a transaction.
     package var resultBytesMax = TransactionOutcome.bytesMax
-    /// How long a confirmed leader serves reads without asking its peers again. Less than the
-    /// shortest election timeout, which followers restart at each of its messages.
-    package static let leaderLeaseMilliseconds: Milliseconds = 400
+    /// How long after a confirmation a leader reports the age of its state as 0, as Consul's does.
+    static let leaderContactMilliseconds: Milliseconds = 400
     /// The most confirmations in flight. Each heartbeat has one, so a slow link leaves no gaps.
     static let confirmationsMax = 8
     /// How long a request waits for a leader before it is refused: Consul's rpc_hold_timeout.

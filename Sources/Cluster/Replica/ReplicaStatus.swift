@@ -72,10 +72,6 @@ public struct ReplicaStatus: Sendable {
     /// `RenewalRelay.confirmedAt` as of the last tick. No session exists before the first tick.
     package var renewalsConfirmedAt = MonotonicTime.max
 
-    /// This leader has asked another node to take over, which may lead at any moment, whatever a
-    /// quorum confirmed before.
-    package var isHandingOver = false
-
     package init(node: NodeID, name: String) {
         self.node = node
         self.name = name
@@ -94,13 +90,6 @@ public struct ReplicaStatus: Sendable {
             self.address = address
             self.isVoter = isVoter
         }
-    }
-
-    /// Whether leadership was confirmed within `leaderLeaseMilliseconds`, while followers do not
-    /// vote for another node. A follower that restarted, or found the leader's port closed, may
-    /// vote sooner. Always true for a single voter.
-    package func isRecent(now: @autoclosure () -> MonotonicTime) -> Bool {
-        isAlone || !isHandingOver && now() - asOf < ReplicaLimits.leaderLeaseMilliseconds
     }
 
     /// Whether the level is about to rise, as in a cluster that has just begun.
@@ -128,7 +117,6 @@ public struct ReplicaStatus: Sendable {
         role = change.role
         term = change.term.rawValue
         leader = change.leader
-        isHandingOver = false
         self.leaderAddress = leaderAddress
         // A leader is in contact with itself, and another leader was heard just now.
         if change.leader != nil { lastContactMilliseconds = 0 }

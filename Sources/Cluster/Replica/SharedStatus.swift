@@ -46,8 +46,6 @@ package final class SharedStatus: Sendable {
         status.withLock { $0.update(confirmedAt: time) }
     }
 
-    func beginHandOver() { status.withLock { $0.isHandingOver = true } }
-
     func setCommit(_ index: LogIndex) { status.withLock { $0.commit = index.rawValue } }
 
     func setApplied(_ index: LogIndex) { status.withLock { $0.applied = index.rawValue } }

@@ -281,7 +281,9 @@ package struct RaftNode: ~Copyable {
     /// Reports a lost connection to a peer: messages in flight may be lost.
     package mutating func unreachable(_ peer: NodeID) {
         guard role == .leader, let position = tracker.position(of: peer) else { return }
+        let wasWorking = tracker[position].isConnectionWorking
         tracker[position].connectionBroke(last: log.last)
+        if wasWorking { askForConfirmation() }
     }
 
     /// Reports that a part of a long message has arrived from a peer, whose heartbeats or responses

@@ -27,8 +27,7 @@ package final class ConsulLoop {
     let random: () -> UInt64
     private var jitterState: UInt64?
     let queries: BlockingQueries
-    let leaseBarrier = QueryBarrier(acceptsLease: true)
-    let quorumBarrier = QueryBarrier(acceptsLease: false)
+    let queryBarrier = QueryBarrier()
     let apiExtension: APIExtension
     let matcher = EndpointMatcher()
     /// The routes, by `Endpoint.index`.
@@ -167,8 +166,7 @@ package final class ConsulLoop {
         sweep?.cancel()
         sweep = nil
         queries.stop()
-        leaseBarrier.stop()
-        quorumBarrier.stop()
+        queryBarrier.stop()
         for handler in connections.handlers { handler.abort() }
         for connection in connections.all { connection.abort() }
     }
@@ -266,33 +264,20 @@ package final class ConsulLoop {
         )
     }
 
-    /// What a read must wait for.
-    enum Wait {
-        case nothing
-        /// Wait until this node has applied what the leader, by its lease, knows to be committed.
-        /// Another node may have acknowledged that to its client already.
-        case leaseBarrier
-        /// Wait until the leader has confirmed its commit index, and this node has applied up to
-        /// there.
-        case barrier
-    }
-
-    /// What a read of this consistency must wait for. A leader reads without a barrier once it has
-    /// applied the first entry of its term, and while its lease is shorter than an election
-    /// timeout, as Consul's default mode does.
-    func wait(for consistency: Consistency) -> Wait {
+    /// Whether a read of this consistency must wait until the leader has confirmed its commit
+    /// index, and this node has applied up to there. The only voter needs nobody's confirmation, so
+    /// it serves default reads at once when it has applied the first entry of its term.
+    func needsBarrier(for consistency: Consistency) -> Bool {
         switch consistency {
-        case .stale: return .nothing
-        case .consistent: return .barrier
+        case .stale: return false
+        case .consistent: return true
         case .leader:
-            guard let ledTerm = standing.ledTerm else { return .leaseBarrier }
-            let status = status
-            guard servingTerm == ledTerm, status.isRecent(now: replica.clock.monotonic())
-            else { return .barrier }
-            // In a cluster of one nobody else can have acknowledged an entry.
-            let delivered = replica.restores.entry(ofClientIndex: replica.deliveredIndex)
-            let isApplied = delivered >= status.commit
-            return status.isAlone || isApplied ? .nothing : .leaseBarrier
+            guard let ledTerm = standing.ledTerm, servingTerm == ledTerm, status.isAlone else {
+                return true
+            }
+            // A learner may acknowledge a write before this node has applied it.
+            return status.servers.count > 1
+                && replica.restores.entry(ofClientIndex: replica.deliveredIndex) < status.commit
         }
     }
 

@@ -38,8 +38,6 @@ package struct RuntimeSettings: Sendable {
         )
     }
 
-    /// The setting can only raise the election timeout, so the leader's lease stays shorter than
-    /// every node's timeout.
     private static func raftLimits(electionMilliseconds milliseconds: Int) -> RaftLimits {
         var limits = RaftLimits()
         limits.electionTicks = milliseconds / Int(RuntimeLimits.tickMilliseconds)

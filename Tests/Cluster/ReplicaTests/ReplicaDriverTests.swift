@@ -131,32 +131,36 @@ import Watches
             inbox.post(.requests(requests))
         }
 
-        /// Node 2 sends this in term 1.
-        func receive(_ body: Message.Body, at now: Int64) throws {
+        /// A peer sends this in term 1.
+        func receive(_ body: Message.Body, from peer: UInt64 = 2, at now: Int64) throws {
             inbox.post(
-                .messages([Message(from: NodeID(2), to: NodeID(1), term: Term(1), body: body)])
+                .messages([Message(from: NodeID(peer), to: NodeID(1), term: Term(1), body: body)])
             )
             try store(try turn(at: now))
         }
 
         /// Wins term 1, and has that confirmed as of time 50.
-        func lead() throws {
+        func lead(with peers: [UInt64] = [2]) throws {
+            func receiveFromAll(_ body: Message.Body, at now: Int64) throws {
+                for peer in peers { try receive(body, from: peer, at: now) }
+            }
             driver.consensus.node.campaign()
             for isPreVote in [true, false] {
-                try receive(.voteResponse(.init(isPreVote: isPreVote, vote: .granted)), at: 0)
+                let vote = Message.VoteResponse(isPreVote: isPreVote, vote: .granted)
+                try receiveFromAll(.voteResponse(vote), at: 0)
             }
-            try receive(.appendResponse(.accepted(match: log.contents.last)), at: 50)
-            try receive(.heartbeatResponse(round: 1), at: 60)
+            try receiveFromAll(.appendResponse(.accepted(match: log.contents.last)), at: 50)
+            try receiveFromAll(.heartbeatResponse(round: 1), at: 60)
         }
-
-        func handOver() throws { try driver.consensus.transferLeadership(to: NodeID(2)) }
 
         /// Whether node 2's read is answered without a round of heartbeats.
         func answers(_ read: ReadID, at now: Int64) throws -> Bool {
             try receive(.readRequest(read), at: now)
-            return surroundings.sent.contains {
-                $0.body == .readResponse(read, index: log.contents.last)
-            }
+            return hasAnswered(read)
+        }
+
+        func hasAnswered(_ read: ReadID) -> Bool {
+            surroundings.sent.contains { $0.body == .readResponse(read, index: log.contents.last) }
         }
 
         /// The loop's events since the last call.
@@ -303,20 +307,21 @@ import Watches
         #expect(node.surroundings.sent.contains { $0.body == .timeoutNow } == (ticks == 30))
     }
 
-    @Test func `a follower's default read needs no quorum while the lease lasts`() throws {
+    /// Version 0.24 sets the highest bit of the ID for a default read.
+    @Test(arguments: [1, 1 << 63 | 1] as [UInt64])
+    func `the read of a follower of three needs no round`(id: UInt64) throws {
         let node = try Node(voters: 1...3)
         try node.lead()
-        let end = 50 + ReplicaLimits.leaderLeaseMilliseconds.milliseconds
-        #expect(try !node.answers(ReadID(1), at: 70))
-        #expect(try node.answers(ReadID(2).acceptingLease, at: end - 1))
-        #expect(try !node.answers(ReadID(3).acceptingLease, at: end))
+        #expect(try node.answers(ReadID(id), at: 70))
     }
 
-    @Test func `a leader that hands over has no lease`() throws {
-        let node = try Node(voters: 1...3)
-        try node.lead()
-        try node.handOver()
-        #expect(try !node.answers(ReadID(1).acceptingLease, at: 70))
+    @Test(arguments: [1, 1 << 63 | 1] as [UInt64])
+    func `a follower of five needs a round however recent the last one is`(id: UInt64) throws {
+        let node = try Node(voters: 1...5)
+        try node.lead(with: [2, 3])
+        #expect(try !node.answers(ReadID(id), at: 61))
+        try node.receive(.heartbeatResponse(round: 2), from: 3, at: 62)
+        #expect(node.hasAnswered(ReadID(id)))
     }
 
     @Test func `a refused request reaches its loop`() throws {

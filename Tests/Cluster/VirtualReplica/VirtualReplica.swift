@@ -163,7 +163,7 @@ package final class VirtualReplica {
     /// Refuses what was handed over while it was paused.
     package func refuseInputs(_ refusal: Refusal) throws {
         for case .requests(let requests) in outbox.takeAll() {
-            let all = requests.proposals.map(\.origin) + requests.barriers + requests.leaseBarriers
+            let all = requests.proposals.map(\.origin) + requests.barriers
             inbox.post(LoopEvent(transaction: 0, body: .refused(all, refusal)))
         }
         try step()
@@ -230,9 +230,8 @@ package final class VirtualReplica {
             }
             if !part.range.isEmpty { try apply(payloads[part.range].map(entry), part.origins) }
         }
-        let waiting = requests.barriers + requests.leaseBarriers
-        if !waiting.isEmpty {
-            let body = LoopEvent.Body.barrier(index: index, waiting)
+        if !requests.barriers.isEmpty {
+            let body = LoopEvent.Body.barrier(index: index, requests.barriers)
             inbox.post(LoopEvent(transaction: 0, body: body))
         }
     }

@@ -10,28 +10,27 @@ struct LeadershipTests {
     private let node: TestNode
     private let client: TestClient
 
-    private static let servers = (1...3).map { number in
-        ReplicaStatus.Server(
-            node: NodeID(UInt64(number)),
-            name: "n\(number)",
-            address: "n\(number):8300",
-            isVoter: true
-        )
-    }
-
     init() throws {
         node = try TestNode()
         client = try node.connect()
         _ = try client.ask("PUT", "/v1/kv/a", "1")
-        node.replica.sharedStatus.update { $0.servers = Self.servers }
-        confirm()
         #expect(try client.ask("GET", "/v1/kv/a?raw").body == "1")
     }
 
-    /// A quorum confirms the leader now.
-    private func confirm() {
+    /// This node is the first voter, and a quorum has confirmed it just now.
+    private func lead(voters: Int, learners: Int = 0) {
         let now = node.replica.clock.monotonic()
-        node.replica.sharedStatus.update { $0.update(confirmedAt: now) }
+        node.replica.sharedStatus.update { status in
+            status.servers = (1...voters + learners).map { number in
+                ReplicaStatus.Server(
+                    node: NodeID(UInt64(number)),
+                    name: "n\(number)",
+                    address: "n\(number):8300",
+                    isVoter: number <= voters
+                )
+            }
+            status.update(confirmedAt: now)
+        }
     }
 
     private func hasResponse(_ path: String) throws -> Bool {
@@ -39,44 +38,43 @@ struct LeadershipTests {
         return try !client.received().isEmpty
     }
 
-    @Test func `a leader with a valid lease reads locally`() throws {
-        node.replica.isPaused = true
-        #expect(try hasResponse("/v1/kv/a"))
-    }
-
-    @Test func `a leader confirms its lease after a pause or a clock jump`()
-        throws
-    {
-        try node.replica.advance(milliseconds: ReplicaLimits.leaderLeaseMilliseconds.milliseconds)
+    private func expectBarrier() throws {
         node.replica.isPaused = true
         #expect(try !hasResponse("/v1/kv/a"))
         try node.replica.resume()
         #expect(try client.received().hasPrefix("HTTP/1.1 200 OK"))
+    }
+
+    @Test(arguments: [0, 2])
+    func `the only voter reads locally`(learners: Int) throws {
+        lead(voters: 1, learners: learners)
+        try node.replica.advance(milliseconds: 2_000)
+        node.replica.isPaused = true
+        #expect(try hasResponse("/v1/kv/a"))
+    }
+
+    /// A firewall rejected the leader's port, and its successor wrote a moment later.
+    @Test(arguments: [2, 3])
+    func `a leader with other voters asks them for every read`(voters: Int) throws {
+        lead(voters: voters)
+        for _ in 0..<2 { try expectBarrier() }
     }
 
     @Test func `a new leader serves no read before it has applied earlier entries`()
         throws
     {
         node.replica.sharedStatus.update { $0.term += 1 }
-        confirm()
-        node.replica.isPaused = true
-        #expect(try !hasResponse("/v1/kv/a"))
-        try node.replica.resume()
-        #expect(try client.received().hasPrefix("HTTP/1.1 200 OK"))
-        confirm()
+        try expectBarrier()
         node.replica.isPaused = true
         #expect(try hasResponse("/v1/kv/a"))
     }
 
-    @Test
-    func `a leader applies what it reported as committed before it serves a read`()
+    @Test func `the only voter applies what a learner may have acknowledged before it reads`()
         throws
     {
+        lead(voters: 1, learners: 1)
         node.replica.sharedStatus.update { $0.commit = node.replica.index + 1 }
-        node.replica.isPaused = true
-        #expect(try !hasResponse("/v1/kv/a"))
-        try node.replica.resume()
-        #expect(try client.received().hasPrefix("HTTP/1.1 200 OK"))
+        try expectBarrier()
     }
 
     @Test func `a stale read waits for nobody`() throws {

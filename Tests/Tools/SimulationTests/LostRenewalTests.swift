@@ -9,7 +9,7 @@ import Watches
 /// client got 200, and the leader expired the session.
 @Suite struct LostRenewalTests {
     private func renew(at node: PeerInputTests.Node) throws {
-        var requests = LoopRequests(readingFrom: ClientSlot(rawValue: 0), acceptsLease: true)
+        var requests = LoopRequests(readingFrom: ClientSlot(rawValue: 0))
         requests.heartbeats.consul = ["s"]
         try node.take(.requests(requests))
         // The renewal is lost. Its read is still queued in Raft.

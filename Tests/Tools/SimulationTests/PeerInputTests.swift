@@ -105,23 +105,6 @@ import Watches
         )
     }
 
-    /// Its lease was valid for 400 ms more, while the other node already led.
-    @Test func `a leader that hands over says so before it asks`() throws {
-        let pair = try Pair()
-        try pair.leader.consensus.transferLeadership(to: NodeID(2))
-        try pair.leader.advance()
-        let steps = pair.leader.effects.compactMap { effect -> String? in
-            switch effect {
-            case .handingOver: "told"
-            case .send(let messages) where messages.contains { $0.body == .timeoutNow }: "asked"
-            default: nil
-            }
-        }
-        #expect(steps == ["told", "asked"])
-        try pair.settle()
-        #expect(pair.follower.isLeader && !pair.leader.isLeader)
-    }
-
     /// It was appended without a check, and every node failed at each start.
     @Test func `what nobody can apply gets no place in the log`() throws {
         let pair = try Pair()

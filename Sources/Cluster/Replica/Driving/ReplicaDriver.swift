@@ -253,7 +253,6 @@ package struct ReplicaDriver: ~Copyable {
             sharedStatus.setCommit(index)
             surroundings.committed(index)
         case .confirmed(let time): sharedStatus.confirmLeadership(at: time)
-        case .handingOver: sharedStatus.beginHandOver()
         case .invalidMessage(let error): surroundings.ignored(error)
         case .send(let messages): surroundings.peers.send(messages)
         case .forward(let leader, let requests): surroundings.peers.send(requests, to: leader)

@@ -50,7 +50,7 @@ extension ReplicaStatus {
         if isAlone { return 0 }
         guard let currentAt else { return ReplicaLimits.unknownStalenessMilliseconds }
         let age = max(0, now() - currentAt)
-        return isLeader && age < ReplicaLimits.leaderLeaseMilliseconds ? 0 : age
+        return isLeader && age < ReplicaLimits.leaderContactMilliseconds ? 0 : age
     }
 
     /// Whether a read may be answered from the state without asking the leader. A new server's

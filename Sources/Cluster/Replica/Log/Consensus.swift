@@ -37,8 +37,6 @@ package struct Consensus: ~Copyable {
     /// `DurableLog.progress` at the last tick.
     private var logProgress: UInt64 = 0
     var received: [SnapshotDescriptor: SnapshotManifest] = [:]
-    /// A leadership transfer has begun, and `handingOver` is not sent yet.
-    private var announcesTransfer = false
     var tasks: LeaderTasks
     var leadership: Leadership?
     /// When the leader was last heard from, to the precision of a tick.
@@ -149,6 +147,9 @@ package struct Consensus: ~Copyable {
             node.storageProgressed()
             if case .upkeep = writeUnderWay { writeUnderWay = .upkeep(ticks: 0) }
         }
+        if leadership?.role == .leader, node.leadership == leadership {
+            reads.confirmLeadership(of: &node, now: monotonic)
+        }
         node.tick()
         if leadership?.leader != nil, node.status().ticksSinceLeader <= ReplicaLimits.recentTicks {
             leaderHeardAt = now
@@ -162,7 +163,6 @@ package struct Consensus: ~Copyable {
         confirmRenewals(&effects)
         watchBacklogs(&effects)
         guard let leadership, leadership.role == .leader else { return }
-        reads.confirmLeadership(of: &node, now: monotonic)
         try raiseLevelIfDue()
         let applied = node.status().applied
         // A transfer may fail, and what was dropped meanwhile would wait for another whole period.
@@ -203,8 +203,7 @@ package struct Consensus: ~Copyable {
     ) throws(ReplicaError) {
         var requests = consume taken
         if corruption.divergence != nil {
-            let origins =
-                requests.proposals.map(\.origin) + requests.barriers + requests.leaseBarriers
+            let origins = requests.proposals.map(\.origin) + requests.barriers
             return writes.refuse(origins, as: .noLeader, &effects)
         }
         if !requests.heartbeats.isEmpty {
@@ -215,20 +214,11 @@ package struct Consensus: ~Copyable {
         var proposals = exchange(&requests.proposals, with: [])
         for place in proposals.indices { proposals[place].deadline = deadline }
         try propose(&proposals, &effects)
-        func held(_ origins: [Origin]) -> [HeldBarrier] {
-            var batch = origins.map { HeldBarrier(origin: $0, deadline: deadline) }
-            if !batch.isEmpty, !requests.heartbeats.consul.isEmpty {
-                batch[0].renewals = requests.heartbeats.consul
-            }
-            return batch
+        var barriers = requests.barriers.map { HeldBarrier(origin: $0, deadline: deadline) }
+        if !barriers.isEmpty, !requests.heartbeats.consul.isEmpty {
+            barriers[0].renewals = requests.heartbeats.consul
         }
-        requestReads(held(requests.barriers), &effects)
-        guard !requests.leaseBarriers.isEmpty else { return }
-        if holdsLease, !defersReads {
-            effects.append(.order(.barrier(index: node.commit, requests.leaseBarriers)))
-        } else {
-            requestReads(held(requests.leaseBarriers), acceptingLease: true, &effects)
-        }
+        requestReads(barriers, &effects)
     }
 
     /// Handles a report of the apply thread.
@@ -272,10 +262,6 @@ package struct Consensus: ~Copyable {
                 publishedCommit = node.commit
                 effects.append(.committed(publishedCommit))
             }
-            if announcesTransfer {
-                announcesTransfer = false
-                effects.append(.handingOver)
-            }
             if !ready.messages.isEmpty { effects.append(.send(ready.messages)) }
             let awaitedOutcome = writes.pending.awaitsOutcome
             handOut(ready.committed, &effects)
@@ -313,8 +299,6 @@ extension Consensus {
 
     package mutating func transferLeadership(to target: NodeID) throws(RaftError) {
         try node.transferLeadership(to: target)
-        announcesTransfer = true
-        reads.handOver()
     }
 
     /// Transfers leadership before shutdown, if there is another voter.
@@ -379,7 +363,6 @@ extension Consensus {
         }
         leadership = change
         reads.leadershipChanged()
-        announcesTransfer = false
         tasks.leadershipChanged(isLeader: change.role == .leader)
         interruptRenewals()
         corruption.leadershipChanged()

@@ -10,9 +10,6 @@ package enum ConsensusEffect: Sendable {
     case committed(LogIndex)
     /// A quorum knew no other leader at this time.
     case confirmed(at: MonotonicTime)
-    /// A leadership transfer has begun, and holds until `leadership`. Publish it before performing
-    /// later effects.
-    case handingOver
     /// A peer sent an invalid message, which was ignored.
     case invalidMessage(RaftError)
     case send([Message])

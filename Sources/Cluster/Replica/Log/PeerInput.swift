@@ -9,7 +9,7 @@ extension Consensus {
         _ message: Message,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        if let response = promptResponse(to: message) { return effects.append(.send([response])) }
+        if let response = deferral(of: message) { return effects.append(.send([response])) }
         confirmRenewals(by: message)
         do { try node.step(message) } catch {
             if case .storage = error { throw .raft(error) }

@@ -39,13 +39,6 @@ struct OutgoingRequests {
         return nil
     }
 
-    /// - Returns: why the barrier is refused; nil if it is accepted.
-    mutating func leaseBarrier(from origin: Origin) -> Refusal? {
-        if isStopped { return .stopping }
-        requests.leaseBarriers.append(origin)
-        return nil
-    }
-
     mutating func renew(_ session: SessionID) { requests.heartbeats.zooKeeper.insert(session) }
     mutating func renew(consul session: ByteString) { requests.heartbeats.consul.insert(session) }
     mutating func excuse(_ session: ByteString) { requests.heartbeats.excused.insert(session) }

@@ -251,12 +251,6 @@ package final class ReplicaHandle {
         finish(origin, refusal: outgoing.barrier(from: origin))
     }
 
-    /// Like `barrier`, but a leader that was confirmed recently does not ask a quorum again.
-    package func leaseBarrier(from slot: ClientSlot, tag: UInt32) {
-        let origin = origin(slot, tag)
-        finish(origin, refusal: outgoing.leaseBarrier(from: origin))
-    }
-
     package func touch(_ session: SessionID) {
         outgoing.renew(session)
         noteHeartbeat()

@@ -13,17 +13,14 @@ struct HeldBarrier {
 }
 
 /// The reads that this node asks of Raft: the barriers of its clients, and those by which a leader
-/// confirms its lease. A barrier is held until there is a leader, and then asked in a batch.
+/// dates its status. A barrier is held until there is a leader, and then asked in a batch. No
+/// barrier joins a batch later, since the request counts as this node's confirmation of it.
 struct ClientReads {
     private var held: [HeldBarrier] = []
     private var asked: [ReadID: [HeldBarrier]] = [:]
     private var lastID: ReadID
     /// The reads that confirm that this node still leads, and when they were sent.
     private var confirmations: [(read: ReadID, sentAt: MonotonicTime)] = []
-    /// When the last successful confirmation of this term was sent.
-    private var confirmedAt: MonotonicTime?
-    /// This leader has asked another node to take over, which ends its lease.
-    private var hasHandedOver = false
 
     /// - Parameter lastID: a number that earlier processes of this node have not used.
     init(lastID: ReadID) { self.lastID = lastID }
@@ -41,7 +38,7 @@ struct ClientReads {
         return lastID
     }
 
-    func hasIssued(_ read: ReadID) -> Bool { read.counted.rawValue <= lastID.rawValue }
+    func hasIssued(_ read: ReadID) -> Bool { read.rawValue <= lastID.rawValue }
 
     // MARK: Barriers
 
@@ -57,11 +54,10 @@ struct ClientReads {
 
     mutating func ask(
         _ barriers: [HeldBarrier],
-        acceptingLease: Bool,
         of node: inout RaftNode,
         _ effects: inout [ConsensusEffect]
     ) {
-        let read = acceptingLease ? takeID().acceptingLease : takeID()
+        let read = takeID()
         invariant(asked[read] == nil, "a read ID names one batch of barriers")
         do {
             try node.read(read)
@@ -85,7 +81,6 @@ struct ClientReads {
         if let position = confirmations.firstIndex(where: { $0.read == read.id }) {
             let sentAt = confirmations.remove(at: position).sentAt
             guard read.index != nil else { return }
-            confirmedAt = sentAt
             return effects.append(.confirmed(at: sentAt))
         }
         guard let barriers = asked.removeValue(forKey: read.id) else { return }
@@ -93,12 +88,15 @@ struct ClientReads {
         effects.append(.order(.barrier(index: index, barriers.map(\.origin))))
     }
 
-    // MARK: The leader's lease
+    // MARK: The leader's status
 
     /// Sends a read that confirms this node's leadership as of `now`. The time of sending counts,
     /// as the response may be processed after a pause.
+    ///
+    /// Call it before Raft's tick. The tick's heartbeats then carry a new round to all followers,
+    /// whose responses show which of them is the promptest.
     mutating func confirmLeadership(of node: inout RaftNode, now: MonotonicTime) {
-        guard confirmations.count < ReplicaLimits.confirmationsMax, !node.skipsHeartbeat,
+        guard confirmations.count < ReplicaLimits.confirmationsMax, node.quietTickCount == 0,
             node.status().membership.members.count > 1
         else { return }
         let read = takeID()
@@ -108,14 +106,5 @@ struct ClientReads {
         } catch { return }
     }
 
-    func holdsLease(at now: MonotonicTime) -> Bool {
-        guard let confirmedAt, !hasHandedOver else { return false }
-        return now - confirmedAt < ReplicaLimits.leaderLeaseMilliseconds
-    }
-
-    mutating func handOver() { hasHandedOver = true }
-
-    mutating func leadershipChanged() {
-        (confirmations, confirmedAt, hasHandedOver) = ([], nil, false)
-    }
+    mutating func leadershipChanged() { confirmations = [] }
 }

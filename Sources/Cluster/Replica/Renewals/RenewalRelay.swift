@@ -67,7 +67,7 @@ struct RenewalRelay {
     }
 
     mutating func succeeded(_ read: ReadID) {
-        guard let ended = round, read.counted.rawValue >= ended.firstRead.rawValue else { return }
+        guard let ended = round, read.rawValue >= ended.firstRead.rawValue else { return }
         (confirmedAt, round) = (ended.startedAt, nil)
     }
 }
@@ -98,7 +98,7 @@ extension Consensus {
         renew(repeated, &effects)
         let read = reads.takeID()
         // The relay asks again if too many reads are waiting.
-        do { try node.read(read.acceptingLease) } catch { return }
+        do { try node.read(read) } catch { return }
     }
 
     /// Uses a read's response even if Raft has timed the read out, as on a high-latency link.

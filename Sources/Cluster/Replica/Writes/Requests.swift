@@ -83,13 +83,10 @@ package struct LoopRequests: Sendable {
     /// Connections that have closed while they had writes in flight.
     var closed: [Origin.Connection] = []
     package var barriers: [Origin] = []
-    /// Barriers for which the leader's lease is confirmation enough.
-    package var leaseBarriers: [Origin] = []
     package var heartbeats = Heartbeats()
 
     package var isEmpty: Bool {
-        proposals.isEmpty && barriers.isEmpty && leaseBarriers.isEmpty && heartbeats.isEmpty
-            && closed.isEmpty
+        proposals.isEmpty && barriers.isEmpty && heartbeats.isEmpty && closed.isEmpty
     }
 }
 
@@ -105,9 +102,8 @@ extension LoopRequests {
         self.init(proposals: [PendingProposal(payload: payload, origin: origin)])
     }
 
-    package init(readingFrom slot: ClientSlot, acceptsLease: Bool) {
-        let origins = [Origin(loop: 0, slot: slot, generation: 0, tag: 0)]
-        self = acceptsLease ? Self(leaseBarriers: origins) : Self(barriers: origins)
+    package init(readingFrom slot: ClientSlot) {
+        self.init(barriers: [Origin(loop: 0, slot: slot, generation: 0, tag: 0)])
     }
 }
 

@@ -35,14 +35,12 @@ extension RaftNode {
         }
         if shouldStepDownForNarrowLinks { return stepDownForNarrowLinks() }
         if !checkQuorum() { return stepDownWithoutQuorum() }
-        guard heartbeatElapsed >= limits.heartbeatTicks, !skipsHeartbeat else { return }
+        guard heartbeatElapsed >= limits.heartbeatTicks, !skipsHeartbeat(at: now) else { return }
         sendHeartbeats(beginningRound: reads.wantsRound)
         reports.queueAll()
     }
 
-    /// Whether this node leads an idle cluster, and sends no heartbeat at the present tick.
-    package var skipsHeartbeat: Bool { skipsHeartbeat(at: now) }
-
+    /// Whether this node leads an idle cluster, and sends no heartbeat at that tick.
     private func skipsHeartbeat(at tick: UInt64) -> Bool {
         let period = UInt64(limits.idleHeartbeatTicks)
         guard role == .leader, tick % period != 0, log.commit == log.last, transfer == nil,

@@ -10,28 +10,33 @@ struct ReadQueue {
     struct Read {
         var id: ReadID
         var from: NodeID
+        /// The sender, if it asked in the leader's term. It did so after the read had arrived, so
+        /// the request proves what a response to a round would, but for this read alone.
+        var witness: NodeID?
         /// The commit index when the read arrived; it must be applied before the read is served.
         var index: LogIndex
-    }
-
-    private struct Round {
-        var number: UInt64
-        var reads: [Read]
+        /// The first round that began after the read had arrived; 0 until there is one.
+        var round: UInt64 = 0
     }
 
     private var uncommittedTerm: [Read] = []
     private var unsent: [Read] = []
-    private var rounds: [Round] = []
+    private var sent: [Read] = []
     /// The number of the newest round.
     private(set) var round: UInt64 = 0
+    /// The number of heartbeat responses in this term.
+    var responseCount: UInt64 = 0
 
-    var count: Int {
-        uncommittedTerm.count + unsent.count + rounds.reduce(0) { $0 + $1.reads.count }
-    }
+    var count: Int { uncommittedTerm.count + unsent.count + sent.count }
 
     /// Whether reads wait for a new round.
     var wantsRound: Bool { !unsent.isEmpty }
-    var isRoundUnderWay: Bool { !rounds.isEmpty }
+    var isRoundUnderWay: Bool { !sent.isEmpty }
+
+    /// The different witnesses of the reads in rounds; nil stands for reads without one.
+    var witnesses: [NodeID?] {
+        sent.reduce(into: []) { if !$0.contains($1.witness) { $0.append($1.witness) } }
+    }
 
     /// Holds a read until an entry of the leader's own term is committed. Only then does the leader
     /// know all committed entries (thesis §6.4, step 1).
@@ -39,37 +44,32 @@ struct ReadQueue {
 
     mutating func waitForRound(_ read: Read) { unsent.append(read) }
 
-    /// The term's first entry is committed: reads held by `waitForTerm` join the next round.
-    mutating func termCommitted(at index: LogIndex) {
-        for var read in uncommittedTerm {
-            read.index = index
-            unsent.append(read)
-        }
-        uncommittedTerm.removeAll()
-    }
+    /// Removes the reads that `waitForTerm` holds.
+    mutating func takeWaitingForTerm() -> [Read] { exchange(&uncommittedTerm, with: []) }
 
     /// Begins a round; the caller sends its heartbeats.
     mutating func beginRound() {
-        invariant((rounds.last?.number ?? round) == round, "rounds are confirmed in order")
         round += 1
-        rounds.append(Round(number: round, reads: unsent))
-        unsent.removeAll()
+        for var read in unsent {
+            read.round = round
+            sent.append(read)
+        }
+        unsent.removeAll(keepingCapacity: true)
     }
 
-    /// A quorum confirmed a round, and with it all earlier ones.
+    /// A quorum, with this witness, confirmed a round, and with it all earlier ones.
     /// - Returns: the confirmed reads.
-    mutating func confirm(_ number: UInt64) -> [Read] {
+    mutating func confirm(_ number: UInt64, with witness: NodeID?) -> [Read] {
         invariant(number <= round, "only a round that has begun is confirmed")
-        let done = rounds.prefix { $0.number <= number }
-        let reads = done.flatMap(\.reads)
-        rounds.removeFirst(done.count)
-        return reads
+        func isConfirmed(_ read: Read) -> Bool { read.round <= number && read.witness == witness }
+        defer { sent.removeAll(where: isConfirmed) }
+        return sent.filter(isConfirmed)
     }
 
     /// Empties the queue, because this node no longer leads.
     /// - Returns: the reads that fail.
     mutating func removeAll() -> [Read] {
-        let reads = uncommittedTerm + unsent + rounds.flatMap(\.reads)
+        let reads = uncommittedTerm + unsent + sent
         self = ReadQueue()
         return reads
     }

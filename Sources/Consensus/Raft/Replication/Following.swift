@@ -34,7 +34,8 @@ extension RaftNode {
             receiveHeartbeatResponse(round: round, from: message.from)
         case .snapshot(let snapshot): try receiveSnapshot(snapshot, from: message.from)
         case .timeoutNow: receiveTimeoutNow()
-        case .readRequest(let read): receiveReadRequest(read, from: message.from)
+        case .readRequest(let read):
+            receiveReadRequest(read, from: message.from, term: message.term)
         case .readResponse(let read, let index): receiveReadResponse(read, index: index)
         case .staleTerm, .voteRequest, .voteResponse, .report: break
         }
@@ -55,7 +56,7 @@ extension RaftNode {
     /// Tells an old leader that its term has ended; reads are answered in any term.
     private mutating func receiveStale(_ message: Message) {
         if case .readRequest(let read) = message.body {
-            receiveReadRequest(read, from: message.from)
+            receiveReadRequest(read, from: message.from, term: message.term)
         } else if message.body.isOfLeader {
             send(to: message.from, .staleTerm)
         }

@@ -104,14 +104,14 @@ extension RaftNode {
         precondition(role == .leader, "only a leader sends heartbeats")
         heartbeatElapsed = 0
         if beginningRound { reads.beginRound() }
-        for peer in tracker.peers {
-            let heartbeat = Message.Heartbeat(
-                commit: min(peer.match, log.commit),
-                round: reads.round
-            )
-            send(to: peer.id, .heartbeat(heartbeat))
-        }
-        if beginningRound { confirmReads() }
+        for peer in tracker.peers { sendHeartbeat(to: peer) }
+        // A change of the membership may have made a quorum of those that have responded.
+        confirmReads()
+    }
+
+    mutating func sendHeartbeat(to peer: Progress) {
+        let heartbeat = Message.Heartbeat(commit: min(peer.match, log.commit), round: reads.round)
+        send(to: peer.id, .heartbeat(heartbeat))
     }
 
     // MARK: Responses
@@ -159,7 +159,9 @@ extension RaftNode {
         guard role == .leader else { return recordContact(at: now) }
         guard let position = tracker.position(of: node) else { return }
         tracker[position].heard(at: now)
-        tracker[position].heartbeatAcknowledged(round: min(round, reads.round), last: log.last)
+        reads.responseCount += 1
+        tracker[position].confirmed(round: min(round, reads.round), place: reads.responseCount)
+        tracker[position].heartbeatAcknowledged(last: log.last)
         if transfer?.target == node { pushTransfer() }
         confirmReads()
     }
@@ -177,7 +179,7 @@ extension RaftNode {
         }
         invariant(reached <= log.last.rawValue, "no quorum has more than the leader")
         guard reached >= termStart.rawValue, log.commit(to: LogIndex(reached)) else { return }
-        reads.termCommitted(at: log.commit)
+        resumeReads()
         leaveJointIfDue()
         stepDownIfRemoved()
     }

@@ -45,9 +45,11 @@ struct Progress {
     private(set) var contactTick: UInt64
     /// How often a working connection broke with entries outstanding, since `match` last rose.
     private(set) var brokenTransfers = 0
-    private var isConnectionWorking = false
+    private(set) var isConnectionWorking = false
     /// The newest read round that the follower has confirmed.
     private(set) var confirmedRound: UInt64 = 0
+    /// The place of that confirmation among the responses of all followers.
+    private var confirmationPlace: UInt64 = 0
     /// `match` before the member turned out to have lost entries; nil once it has them again.
     private(set) var forgotten: LogIndex?
     /// The fitness in the member's last report.
@@ -179,8 +181,19 @@ struct Progress {
         return true
     }
 
-    mutating func heartbeatAcknowledged(round: UInt64, last: LogIndex) {
-        confirmedRound = max(confirmedRound, round)
+    mutating func confirmed(round: UInt64, place: UInt64) {
+        if round > confirmedRound { (confirmedRound, confirmationPlace) = (round, place) }
+    }
+
+    /// Whether this follower is likely to confirm a round before the other: only it is connected,
+    /// or it has confirmed a later round, or the same one first.
+    func isPrompter(than other: Progress) -> Bool {
+        if isConnectionWorking != other.isConnectionWorking { return isConnectionWorking }
+        if confirmedRound != other.confirmedRound { return confirmedRound > other.confirmedRound }
+        return confirmationPlace < other.confirmationPlace
+    }
+
+    mutating func heartbeatAcknowledged(last: LogIndex) {
         if case .probe = state { state = .probe(isPaused: false) }
         if match < last { isCheckDue = true }
     }

@@ -227,21 +227,21 @@ final class BlockingQueries {
     private func refresh(_ id: BlockingQueryID, on loop: ConsulLoop) {
         switch entries[id.place]?.state {
         case .current:
-            let wait = barrier(of: id, on: loop)
-            if wait == .nothing { return evaluateInTurn(id, on: loop) }
+            guard needsBarrier(id, on: loop) else { return evaluateInTurn(id, on: loop) }
             lastSerial += 1
             entries[id.place]?.state = .confirming(serial: lastSerial)
-            deliveries.append(.confirm(.evaluation(id, serial: lastSerial), by: wait))
+            deliveries.append(.confirm(.evaluation(id, serial: lastSerial)))
         case .running(let evaluation, _):
             entries[id.place]?.state = .running(evaluation, isOutdated: true)
         case .paused, .confirming, .queued, nil: break
         }
     }
 
-    /// The barrier that the query needs. A server that is not serving sends its error without one.
-    private func barrier(of id: BlockingQueryID, on loop: ConsulLoop) -> ConsulLoop.Wait {
-        guard loop.standing.notServingReason == nil else { return .nothing }
-        return loop.wait(for: entries[id.place].map { loop.consistency(of: $0.query) } ?? .stale)
+    /// A server that is not serving sends its error without a barrier.
+    private func needsBarrier(_ id: BlockingQueryID, on loop: ConsulLoop) -> Bool {
+        guard loop.standing.notServingReason == nil else { return false }
+        let consistency = entries[id.place].map { loop.consistency(of: $0.query) }
+        return loop.needsBarrier(for: consistency ?? .stale)
     }
 
     /// Continues an item whose barrier has passed.
@@ -331,7 +331,7 @@ final class BlockingQueries {
         guard let entry = entries[id.place] else { return }
         let evaluation = LongEvaluation(of: entry.query, for: entry.share) { outcome, loop in
             loop.perform(loop.queries.finish(id, with: outcome, on: loop))
-            loop.beginQueryBarriers()
+            loop.beginQueryBarrier()
         }
         entries[id.place]?.state = .running(evaluation, isOutdated: false)
         deliveries.append(.start(evaluation))
@@ -528,19 +528,18 @@ final class BlockingQueries {
     private func end(_ tickets: [Ticket], on loop: ConsulLoop) {
         if tickets.isEmpty { return }
         lastSerial += 1
-        var groups: [ConsulLoop.Wait: [Ticket]] = [:]
+        var (unconfirmed, due): ([Ticket], [Ticket]) = ([], [])
         for ticket in tickets {
             guard let id = waiters[ticket]?.query else { continue }
-            let wait = barrier(of: id, on: loop)
-            guard wait == .nothing || waiters[ticket]?.endSerial == 0 else { continue }
+            let waits = needsBarrier(id, on: loop)
+            guard !waits || waiters[ticket]?.endSerial == 0 else { continue }
             waiters[ticket]?.endSerial = lastSerial
-            groups[wait, default: []].append(ticket)
+            if waits { unconfirmed.append(ticket) } else { due.append(ticket) }
         }
-        for wait in [ConsulLoop.Wait.leaseBarrier, .barrier] {
-            guard let group = groups[wait] else { continue }
-            deliveries.append(.confirm(.end(group, serial: lastSerial), by: wait))
+        if !unconfirmed.isEmpty {
+            deliveries.append(.confirm(.end(unconfirmed, serial: lastSerial)))
         }
-        inTurns(.end, groups[.nothing] ?? [], on: loop)
+        inTurns(.end, due, on: loop)
     }
 
     /// Responds with the results of the open view.

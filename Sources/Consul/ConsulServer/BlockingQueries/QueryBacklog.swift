@@ -40,7 +40,7 @@ final class QueryBacklog {
         while turns.allowsByClock(&turn, of: lane), let item = queues[share]?.items.popFirst() {
             loop.perform(loop.queries.takeTurn(item, of: share, on: loop))
         }
-        loop.beginQueryBarriers()
+        loop.beginQueryBarrier()
         if queues[share]?.items.isEmpty == false {
             wait(in: lane, on: loop)
         } else {

@@ -3,23 +3,16 @@ import Replica
 import Synchronization
 import Watches
 
-/// The barriers of one kind that all blocking queries of an event loop share.
+/// The barriers that all blocking queries of an event loop share.
 final class QueryBarrier: LoopClient {
     var rounds = ConfirmationRounds<BlockingQueries.Unconfirmed>()
-    private let acceptsLease: Bool
     private weak var loop: ConsulLoop?
     private var slot: ClientSlot?
-
-    init(acceptsLease: Bool) { self.acceptsLease = acceptsLease }
 
     func beginRound(on loop: ConsulLoop) {
         let slot = self.slot ?? loop.replica.attach(self)
         (self.slot, self.loop) = (slot, loop)
-        if acceptsLease {
-            loop.replica.leaseBarrier(from: slot, tag: rounds.begin())
-        } else {
-            loop.replica.barrier(from: slot, tag: rounds.begin())
-        }
+        loop.replica.barrier(from: slot, tag: rounds.begin())
     }
 
     func stop() {
@@ -40,7 +33,7 @@ final class QueryBarrier: LoopClient {
         while let item = rounds.takeConfirmed() {
             loop.perform(loop.queries.resume(item, on: loop))
         }
-        loop.beginQueryBarriers()
+        loop.beginQueryBarrier()
     }
 
     func watchFired(_ event: ZnodeWatchEvent) {}

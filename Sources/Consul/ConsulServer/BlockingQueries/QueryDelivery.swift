@@ -15,13 +15,13 @@ enum QueryDelivery {
     case charge(steps: Int, to: ConsulConnection)
     case start(LongEvaluation)
     /// Wait for the barrier, then pass the query to `BlockingQueries.resume`.
-    case confirm(BlockingQueries.Unconfirmed, by: ConsulLoop.Wait)
+    case confirm(BlockingQueries.Unconfirmed)
 }
 
 /// Opens views for `BlockingQueries`, and performs its deliveries. Both can start new queries, so
 /// they are done here to avoid reentering `BlockingQueries`.
 extension ConsulLoop {
-    /// Call `beginQueryBarriers` after the last deliveries of an event.
+    /// Call `beginQueryBarrier` after the last deliveries of an event.
     func perform(_ deliveries: [QueryDelivery]) {
         for delivery in deliveries {
             switch delivery {
@@ -33,15 +33,13 @@ extension ConsulLoop {
                 }
             case .charge(let steps, let client): client.charge(steps: steps)
             case .start(let evaluation): evaluation.start(on: self)
-            case .confirm(let item, let wait):
-                (wait == .leaseBarrier ? leaseBarrier : quorumBarrier).rounds.add(item)
+            case .confirm(let item): queryBarrier.rounds.add(item)
             }
         }
     }
 
-    func beginQueryBarriers() {
-        if leaseBarrier.rounds.needsRound { leaseBarrier.beginRound(on: self) }
-        if quorumBarrier.rounds.needsRound { quorumBarrier.beginRound(on: self) }
+    func beginQueryBarrier() {
+        if queryBarrier.rounds.needsRound { queryBarrier.beginRound(on: self) }
     }
 
     /// Serves the queries that a batch of changes concerns. A view must be open.
@@ -49,14 +47,14 @@ extension ConsulLoop {
         refreshStatus()
         perform(queries.checkRights(after: woken, on: self))
         for id in woken { perform(queries.wake(id, on: self)) }
-        beginQueryBarriers()
+        beginQueryBarrier()
     }
 
     func timeOutQueries() {
         guard beginReading() else { return queries.postponeTimeouts(on: self) }
         defer { replica.end() }
         perform(queries.timeOut(on: self))
-        beginQueryBarriers()
+        beginQueryBarrier()
     }
 
     /// Ends all waits as their timeouts would.
@@ -64,25 +62,21 @@ extension ConsulLoop {
         guard queries.waitingCount > 0, beginReading() else { return }
         defer { replica.end() }
         perform(queries.endAll(on: self))
-        beginQueryBarriers()
+        beginQueryBarrier()
     }
 
     /// Detects that this server is cut off, which would otherwise look like an absence of changes.
     /// While non-stale queries wait, each sweep confirms contact with the leader. The queries fail
     /// if a confirmation takes too long.
     func checkLeaderContact() {
-        let barriers = [leaseBarrier, quorumBarrier]
         refreshStatus()
-        let hasFreshQueries = queries.hasFreshQueries(on: self)
-        guard hasFreshQueries || barriers.contains(where: \.rounds.isUnconfirmed) else { return }
-        let probe = hasFreshQueries && !status.isAlone ? wait(for: .leader) : .nothing
+        let needsProbe = queries.hasFreshQueries(on: self) && !status.isAlone
+        guard needsProbe || queryBarrier.rounds.isUnconfirmed else { return }
+        queryBarrier.beginRound(on: self)
         let sweepsMax = isRetiring ? LeaderContact.retiringSweepsMax : settings.contact.sweepsMax
-        for (barrier, kind) in zip(barriers, [Wait.leaseBarrier, .barrier]) {
-            if probe == kind || barrier.rounds.isUnconfirmed { barrier.beginRound(on: self) }
-            guard barrier.rounds.sweep(sweepsMax: sweepsMax) else { continue }
-            settings.contact.isLost = true
-            perform(queries.failFreshQueries(with: lostContactResponse, on: self))
-        }
+        guard queryBarrier.rounds.sweep(sweepsMax: sweepsMax) else { return }
+        settings.contact.isLost = true
+        perform(queries.failFreshQueries(with: lostContactResponse, on: self))
     }
 
     var lostContactResponse: Response {

@@ -284,15 +284,14 @@ final class ConsulConnection: LoopClient, RequestReceiver {
             guard transport.hold(query.filter) else { return }
             loop.counts.queries += 1
             record.timing.kind = .read
-            let wait = loop.wait(for: options.consistency)
-            if case .nothing = wait {
+            guard loop.needsBarrier(for: options.consistency) else {
                 return PendingQuery(query: query, options: options).start(on: self)
             }
-            awaitBarrier(wait, .query(query, options))
+            awaitBarrier(.query(query, options))
         case .overview: callService(.json) { $0.overview($1) }
         case .wait(let request, let consistency):
             record.timing.kind = .read
-            awaitBarrier(loop.wait(for: consistency), .request(request, consistency))
+            awaitBarrier(.request(request, consistency))
         case .attempt(let action, let next):
             perform(action)
             phase.continueAfterRefusal(with: next)
@@ -322,14 +321,11 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         ServiceCall().start(on: self, content: content, service)
     }
 
-    func awaitBarrier(_ wait: ConsulLoop.Wait, _ read: PendingRead) {
+    func awaitBarrier(_ read: PendingRead) {
         guard let slot else { return }
         let now = loop.replica.clock.monotonic()
         let tag = phase.awaitBarrier(read, ledTerm: loop.standing.ledTerm, since: now)
-        switch wait {
-        case .leaseBarrier, .nothing: loop.replica.leaseBarrier(from: slot, tag: tag)
-        case .barrier: loop.replica.barrier(from: slot, tag: tag)
-        }
+        loop.replica.barrier(from: slot, tag: tag)
     }
 
     // MARK: Responses

@@ -26,6 +26,6 @@ final class PendingLogin {
             return
         }
         if case .refused = result { connection.record.audit?.isCredentialRefused = true }
-        connection.awaitBarrier(.barrier, .request(next(result), .leader))
+        connection.awaitBarrier(.request(next(result), .leader))
     }
 }

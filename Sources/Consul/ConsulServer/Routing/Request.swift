@@ -86,8 +86,7 @@ package struct Request {
     /// Returns an action that waits until the state meets `consistency`, or nil if no wait is
     /// needed. The handler runs again after the wait, so call this before any side effect.
     package func wait(for consistency: Consistency, on loop: ConsulLoop) -> HandlerAction? {
-        if hasWaited { return nil }
-        if case .nothing = loop.wait(for: consistency) { return nil }
+        guard !hasWaited, loop.needsBarrier(for: consistency) else { return nil }
         return .wait(self, consistency)
     }
 

@@ -22,7 +22,7 @@ package struct LinearizabilityChecker {
         package var observed: Int64 = 0
         /// The result of a swap; nil without a response.
         package var succeeded: Bool?
-        /// Whether it is a read that may rely on the leader's clock.
+        /// Whether it is a read in Consul's default mode.
         var isDefaultRead = false
         /// Writes without a response whose values nobody read, and that may have taken effect
         /// before this operation ended.

@@ -48,7 +48,7 @@ package enum Promise: String, CaseIterable, Sendable {
     var seededBugs: [any RawRepresentable<String>] {
         switch self {
         case .consistentReads: [Mutant.skipsReadIndex, Mutant.trustsOldLeader]
-        case .defaultReads: [Mutant.trustsOldWord]
+        case .defaultReads: [Mutant.trustsOldWord, Mutant.trustsVotersToWait]
         case .singleSystemImage: [Mutant.resumesInThePast]
         case .durableWrites: [Mutant.losesTail, Mutant.acknowledgesTooMuch]
         case .oneOrderOfWrites: [Mutant.swapsEntries, Mutant.forwardsTwice]

@@ -1,12 +1,8 @@
-import Clocks
-import Replica
-
 /// A client of Consul's key-value store, with one request at a time on one connection.
 ///
-/// It reads in both modes that involve the leader. Consistent reads are linearizable; default reads
-/// are too, except around an election, when they may be as old as a leader's lease. Each value is
-/// written once, as the key's flags, so that a read identifies the write. A request without a
-/// timely response may have taken effect or not, and the history says so.
+/// It reads in both modes that involve the leader, and both are linearizable. Each value is written
+/// once, as the key's flags, so that a read identifies the write. A request without a timely
+/// response may have taken effect or not, and the history says so.
 final class KeyClient: LinkOwner {
     private unowned let run: SimulationRun
     private let clients: Clients
@@ -139,13 +135,6 @@ final class KeyClient: LinkOwner {
         return request
     }
 
-    /// How old the result of a default read may be after an election; the read is checked as if
-    /// sent that much earlier. A leader that does not know its successor serves such reads until
-    /// its lease ends, with a clock that may be a tenth slow. A successor within that time needs a
-    /// voter that restarted, or that saw the leader's process die.
-    private static let defaultReadAge =
-        ReplicaLimits.leaderLeaseMilliseconds.milliseconds * 1_000 * 10 / 9 + 2_000
-
     // MARK: Responses
 
     func received(_ bytes: [UInt8], on link: ClientLink) {
@@ -189,9 +178,6 @@ final class KeyClient: LinkOwner {
             )
         }
         operation.isDefaultRead = isDefaultRead
-        if isDefaultRead, run.lastElection > operation.called - Self.defaultReadAge {
-            operation.called -= Self.defaultReadAge
-        }
         operation.returned = run.now
         finish(operation)
     }

@@ -27,6 +27,7 @@ final class FaultInjector {
     /// Repairs everything; no faults follow.
     func end() {
         isActive = false
+        run.network.rejecting = []
         run.network.changeAll { wire in
             let lastArrival = wire.lastArrival
             wire = Network.Wire()
@@ -112,6 +113,8 @@ final class FaultInjector {
         case .flippedBit: run.replacements.spoilRecord(of: host)
         case .restoredDirectory, .lostTail: run.rollbacks.begin(kind, on: host)
         case .leaderDiskFull: fillLeaderDisk()
+        case .frozenMachine: freeze(host)
+        case .rejectedPort: rejectPort(of: host)
         }
     }
 
@@ -148,7 +151,19 @@ final class FaultInjector {
         return true
     }
 
+    private func freeze(_ host: Host) -> Bool {
+        guard host.isUp else { return false }
+        host.freeze(for: dice.skewed(50_000...15_000_000), in: run)
+        return true
+    }
+
     // MARK: The network
+
+    private func rejectPort(of host: Host) -> Bool {
+        run.network.reject(host.id, in: run)
+        later(20_000...20_000_000) { $0.run.network.rejecting.remove(host.id) }
+        return true
+    }
 
     private func cutOff(_ host: Host, bothWays: Bool) -> Bool {
         let outward = dice.chance(500)

@@ -27,6 +27,8 @@ package enum FaultKind: Int, CaseIterable, Sendable {
     case restoredDirectory
     case lostTail
     case leaderDiskFull
+    case frozenMachine
+    case rejectedPort
 
     /// Whether the fault is counted only when it takes effect. Such a fault waits for a write, and
     /// the process may stop before that.
@@ -70,6 +72,8 @@ package enum FaultKind: Int, CaseIterable, Sendable {
         case .restoredDirectory: "directory restored"
         case .lostTail: "log's tail lost"
         case .leaderDiskFull: "leader's disk full"
+        case .frozenMachine: "paused with its clock"
+        case .rejectedPort: "peer port rejected"
         }
     }
 }

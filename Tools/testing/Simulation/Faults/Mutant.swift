@@ -57,8 +57,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case skipsReadIndex
     /// A leader takes the sending of a heartbeat for its response, and serves reads when cut off.
     case trustsOldLeader
-    /// Accepts a leader's confirmation however old it is.
+    /// A leader serves default reads by a lease, as if its clock never stood still.
     case trustsOldWord
+    /// A leader serves default reads by a lease, as if no voter elected another before its end.
+    case trustsVotersToWait
 
     // Bugs of the replica's threads:
     /// Applies an entry differently on one node.

@@ -6,8 +6,7 @@ import Watches
 final class FleetRequest {
     enum Kind: String, CaseIterable {
         case write
-        case consistentRead = "consistent read"
-        case defaultRead = "default read"
+        case read
     }
 
     let kind: Kind
@@ -28,7 +27,7 @@ struct FleetRequests {
         let (request, slot) = (FleetRequest(kind), ClientSlot(rawValue: UInt32(all.count)))
         all.append(request)
         if kind == .write { return (request, LoopRequests(writing: payload, from: slot)) }
-        return (request, LoopRequests(readingFrom: slot, acceptsLease: kind == .defaultRead))
+        return (request, LoopRequests(readingFrom: slot))
     }
 
     mutating func complete(by task: ApplyTask) {

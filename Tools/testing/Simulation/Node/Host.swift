@@ -64,6 +64,12 @@ final class Host {
         try mutant?.spoilLevel(state.environment)
     }
 
+    /// Pauses the machine together with its clocks, as a hypervisor does.
+    func freeze(for microseconds: Int64, in run: SimulationRun) {
+        pausedUntil = max(pausedUntil, run.now + microseconds)
+        clock.pause(at: run.now, until: pausedUntil)
+    }
+
     /// Counts an armed fault that takes effect.
     func meets(_ fault: FaultKind, in run: SimulationRun) {
         if armed.remove(fault) != nil { run.tally[fault] += 1 }
@@ -112,6 +118,7 @@ final class Host {
         generation += 1
         self.process = nil
         volume.closeFiles()
+        if pausedUntil > run.now { clock.pause(at: run.now, until: run.now) }
         pausedUntil = 0
         endInWrite = nil
         let underWay = process.end()

@@ -204,16 +204,23 @@ final class NodeProcess {
         storage.setClock()
         do {
             try body(self)
-            // The mutant takes any confirmation of a leader for new.
-            if run.mutant == .trustsOldWord {
-                var spoiled = sharedStatus.current
-                spoiled.asOf = .max
-                sharedStatus.overwriteForTest(with: spoiled)
-            }
+            if run.mutant?.readsByLease == true { publishLease() }
             answerBells()
         } catch {
             run.ended(host, by: error)
         }
+    }
+
+    /// For the mutants that read by a lease. A leader that a quorum has just confirmed shows its
+    /// event loop no other voter, and so the loop asks nobody.
+    private func publishLease() {
+        let current = sharedStatus.current
+        let holdsLease = current.isLeader && monotonic - current.asOf < Mutant.leaseMilliseconds
+        var shown = servers(status.membership)
+        for place in shown.indices where holdsLease && shown[place].node != host.id {
+            shown[place].isVoter = false
+        }
+        sharedStatus.setServers(shown, leaderAddress: current.leaderAddress)
     }
 
     private func planTurn() {

@@ -14,6 +14,7 @@ enum Scenario {
     case conflictingLogs
     case entryOfOldTerm
     case pausedLeader
+    case rejectingLeader
     case laggingFollower
     case compactedLog
     case olderDisk
@@ -52,6 +53,7 @@ enum Scenario {
         case .conflictingLogs: cluster.returnWithConflicts()
         case .entryOfOldTerm: cluster.overwriteEntryOfOldTerm()
         case .pausedLeader: cluster.readAtPausedLeader()
+        case .rejectingLeader: cluster.readAtRejectingLeader()
         case .laggingFollower: cluster.readAtLaggingFollower()
         case .compactedLog: cluster.returnAfterCompaction()
         case .olderDisk: cluster.returnWithOlderDisk()
@@ -74,6 +76,7 @@ extension Mutant {
         case .keepsConflicts, .skipsLogCheck: .conflictingLogs
         case .countsOldTerms: .entryOfOldTerm
         case .trustsOldLeader, .trustsOldWord: .pausedLeader
+        case .trustsVotersToWait: .rejectingLeader
         case .skipsReadIndex: .laggingFollower
         case .installsNothing: .compactedLog
         case .trustsOldMatch: .olderDisk
@@ -149,21 +152,6 @@ extension ScriptedCluster {
         loses = { _ in false }
         elect(two)
         write(at: two)
-    }
-
-    /// A leader wakes up to reads, and has not heard that its successor has written since.
-    fileprivate func readAtPausedLeader() {
-        found(under: one)
-        // A leader trusts its lease only after the first read of its term.
-        beginReads(at: one)
-        pass(seconds: 1)
-        isolate(one)
-        one.pausedUntil = run.now + 6_000_000
-        elect(two)
-        write(at: two)
-        pass(seconds: 1)
-        beginReads(at: one)
-        run.pass(until: one.pausedUntil + 1_000_000)
     }
 
     /// A follower hears its leader, but lacks the last write.

@@ -36,6 +36,8 @@ final class Network {
 
     /// Chooses Raft messages that are lost, during a `Scenario`.
     var loses: ((Message) -> Bool)?
+    /// The machines whose firewall rejects the peer port; see `reject`.
+    var rejecting: Set<NodeID> = []
     private var wires: [Direction: Wire] = [:]
     private var lines: [Direction: Line] = [:]
     private var epochs: UInt64 = 0
@@ -67,7 +69,8 @@ final class Network {
     }
 
     func isCut(_ from: NodeID, _ to: NodeID) -> Bool {
-        wires[Direction(from: from, to: to)]?.isCut ?? false
+        if rejecting.contains(from) || rejecting.contains(to) { return true }
+        return wires[Direction(from: from, to: to)]?.isCut ?? false
     }
 
     // MARK: Sending
@@ -83,7 +86,9 @@ final class Network {
             }
         }
         let direction = Direction(from: from, to: message.to)
-        guard let wire = wires[direction], !wire.isCut else { return run.tally.lost += 1 }
+        guard let wire = wires[direction], !isCut(from, message.to) else {
+            return run.tally.lost += 1
+        }
         if loses?(message) == true { return run.tally.lost += 1 }
         if run.dice.chance(wire.lossPermille) { return run.tally.lost += 1 }
         let copies = run.dice.chance(wire.doublePermille) ? 2 : 1
@@ -270,6 +275,15 @@ extension Network {
         }
     }
 
+    /// A firewall cuts the node off, and resets the connections to it. So its peers take it for
+    /// dead, while it notices nothing at first and clients still reach it.
+    func reject(_ node: NodeID, in run: SimulationRun) {
+        rejecting.insert(node)
+        for peer in nodes where peer != node {
+            end(Direction(from: peer, to: node), noticedAfter: Self.noticeOfCrash, in: run)
+        }
+    }
+
     /// Breaks the connections between two nodes; false if there were none.
     func breakConnection(_ one: NodeID, _ other: NodeID, in run: SimulationRun) -> Bool {
         let directions = [Direction(from: one, to: other), Direction(from: other, to: one)]
@@ -295,10 +309,11 @@ extension Network {
     private func dial(_ direction: Direction, from process: NodeProcess, in run: SimulationRun) {
         guard line(direction).epoch == nil else { return }
         let target = run.host(direction.to)
-        guard hasWay(direction, to: target, in: run) else {
+        let isRejected = rejecting.contains(target.id) && !rejecting.contains(direction.from)
+        guard isRejected || hasWay(direction, to: target, in: run) else {
             return unreached(direction, from: process, in: run)
         }
-        guard let peer = target.process else {
+        guard let peer = target.process, !isRejected else {
             if line(direction).wasReached {
                 lines[direction]?.wasReached = false
                 run.tally.died += 1

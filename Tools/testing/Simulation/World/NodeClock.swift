@@ -3,7 +3,7 @@ import Clocks
 /// A machine's monotonic and wall clocks.
 ///
 /// The monotonic clock may drift, and jump forward after a suspension; the wall clock may also go
-/// back.
+/// back. Both stand still while a virtual machine is paused.
 struct NodeClock {
     private var trueBase: Int64 = 0
     private var localBase: Int64 = 1_000_000_000
@@ -12,7 +12,7 @@ struct NodeClock {
     private(set) var wallOffset: Int64 = 1_795_493_164_000_000
 
     /// The monotonic clock's reading at this true time, in microseconds.
-    func local(at time: Int64) -> Int64 { localBase + (time - trueBase) * rate / 1_000_000 }
+    func local(at time: Int64) -> Int64 { localBase + max(0, time - trueBase) * rate / 1_000_000 }
 
     func monotonic(at time: Int64) -> MonotonicTime {
         MonotonicTime(truncating: PreciseTime(microsecondsSinceBoot: local(at: time)))
@@ -29,8 +29,14 @@ struct NodeClock {
 
     mutating func drift(to rate: Int64, at time: Int64) {
         localBase = local(at: time)
-        trueBase = time
+        trueBase = max(trueBase, time)
         self.rate = rate
+    }
+
+    /// Stands still from `time` until `end`, in place of an earlier pause.
+    mutating func pause(at time: Int64, until end: Int64) {
+        localBase = local(at: time)
+        trueBase = end
     }
 
     mutating func jump(forwardBy microseconds: Int64) { localBase += microseconds }
