@@ -114,6 +114,17 @@ import Watches
         #expect(try leader.stamp(of: destroy) == begun + 400 + 5_000)
     }
 
+    /// A leader whose wall clock was 90 s ahead ended a delay of a minute at its election.
+    @Test func `a new leader whose wall clock is ahead ends no lock-delay`() throws {
+        let begun = try #require(try Leader(log, wall: today).stamp(of: destroy))
+        let leader = try Leader(log, wall: today + hour)
+        var report = ApplyReport(applied: log.contents.last)
+        report.level = .thirteen
+        try leader.take(.report(report))
+        try leader.pass(400)
+        #expect(try leader.stamp(of: destroy) == begun + 400)
+    }
+
     /// The time stamps continued from the wrong hour at half speed until the clock caught up.
     @Test func `znodes bear the wall clock's time, also after it was set back`() throws {
         let leader = try Leader(log, wall: today + hour)
@@ -127,7 +138,8 @@ import Watches
     @Test(arguments: [ClusterLevel.eight, .nine])
     func `from level 9 on entries are dated by the wall clock`(level: ClusterLevel) throws {
         var payload = destroy
-        StampClock(newest: StampTime(today + hour)).stamp(
+        var clock = StampClock(newest: StampTime(today + hour))
+        clock.stamp(
             &payload,
             now: 0,
             wall: WallTime(today),

@@ -8,37 +8,63 @@ import RaftStore
 /// whose time clients see, which get the wall clock's. From level 9 on every entry is dated by the
 /// wall clock, and has this clock's time in addition if the two differ.
 ///
-/// It advances with the monotonic clock and never goes back, also across leaders and restarts, so a
-/// step of the wall clock neither prolongs nor ends a lock-delay. Only at the beginning of a term
-/// it jumps to a wall clock that is ahead, which accounts for time in which no node ran. A new
-/// leader whose wall clock is ahead of the others' therefore ends delays early by the difference.
+/// It advances with the leader's monotonic clock, and the next leader goes on from the newest stamp
+/// in its log. So it never runs ahead of true time, and no wall clock prolongs or ends a delay.
+/// It loses the time between a stamp and its arrival, and the time before a node's start.
+///
+/// A term begins at the wall clock only if no stamp is known, or below level 13. There an earlier
+/// version may lead next, which would end delays early by all that this clock has lost.
 struct StampClock {
     /// If this clock is this close to the wall clock, an entry needs one timestamp instead of two.
     private static let toleranceMilliseconds: UInt64 = 20
 
+    /// It is zero if no stamp is known.
     private var last: StampTime
-    /// When `last` was current; nil if it is from before the start.
+    /// When `last` was current; nil until the node runs.
     private var updatedAt: MonotonicTime?
+    /// The clocks at the beginning of this leader's term, until its first stamp. The state has had
+    /// time by then to tell its level and its lock-delays.
+    private var termStart: (now: MonotonicTime, wall: WallTime)?
 
     /// - Parameter newest: the newest stamp in the log and the state.
     init(newest: StampTime = .zero) { last = newest }
 
-    func time(now: MonotonicTime) -> StampTime { last + max(0, now - (updatedAt ?? now)) }
-
-    /// This node becomes leader.
-    mutating func beginTerm(now: MonotonicTime, wall: WallTime) {
-        (last, updatedAt) = (max(time(now: now), StampTime(setTo: wall)), now)
+    func time(now: MonotonicTime) -> StampTime {
+        last == .zero ? .zero : last + max(0, now - (updatedAt ?? now))
     }
 
-    /// Follows the stamp of a committed entry, from any leader.
-    mutating func record(_ stamp: StampTime, now: MonotonicTime) {
-        guard stamp > time(now: now) else { return }
-        last = stamp
-        updatedAt = now
+    /// Time counts from the first call on.
+    mutating func run(now: MonotonicTime) { updatedAt = updatedAt ?? now }
+
+    /// This node becomes leader.
+    /// - Parameter newest: the newest stamp among the entries that it has not applied yet.
+    mutating func beginTerm(after newest: StampTime = .zero, now: MonotonicTime, wall: WallTime) {
+        if newest != .zero, newest != last { follow(newest, now: now) }
+        run(now: now)
+        termStart = (now, wall)
+    }
+
+    /// Adopts the stamp of another leader's entry, also if that sets this clock back: the monotonic
+    /// clocks of two machines drift apart.
+    mutating func follow(_ stamp: StampTime, now: MonotonicTime) {
+        (last, updatedAt) = (stamp, now)
+    }
+
+    /// Makes sure that this clock shows at least that time.
+    mutating func raise(to stamp: StampTime, now: MonotonicTime) {
+        if stamp > time(now: now) { follow(stamp, now: now) }
     }
 
     /// Writes the times into a command that is about to be proposed.
-    func stamp(_ payload: inout [UInt8], now: MonotonicTime, wall: WallTime, level: ClusterLevel) {
+    mutating func stamp(
+        _ payload: inout [UInt8],
+        now: MonotonicTime,
+        wall: WallTime,
+        level: ClusterLevel
+    ) {
+        if let start = termStart.take(), last == .zero || level < .thirteen {
+            raise(to: StampTime(setTo: start.wall), now: start.now)
+        }
         let date = StampTime(setTo: wall)
         let steady = CommandKind(of: payload.rawSpan)?.showsTime == true ? date : time(now: now)
         let difference = (steady &- date).milliseconds.magnitude
@@ -60,13 +86,14 @@ struct StampClock {
         return steady.map(StampTime.init(stampMilliseconds:))
     }
 
-    /// The newest stamp up to `applied` within the last `stampSearchEntries`; 0 if there is none.
-    /// `ApplyReport.stampMin` covers older lock-delays.
+    /// The newest stamp in a part of the log, within its last `stampSearchEntries`; 0 if there is
+    /// none. `ApplyReport.stampMin` covers older lock-delays.
     static func newest(
         in log: any DurableLog,
-        upTo applied: LogIndex
+        after floor: LogIndex = .zero,
+        upTo ceiling: LogIndex
     ) throws(ReplicaError) -> StampTime {
-        do throws(LogStorageError) { return try search(log, upTo: applied) ?? .zero } catch {
+        do throws(LogStorageError) { return try search(log, floor, ceiling) ?? .zero } catch {
             // A damaged entry is reported when it is needed.
             guard case .damaged = error else { throw .raft(.storage(error)) }
             return .zero
@@ -75,11 +102,12 @@ struct StampClock {
 
     private static func search(
         _ log: any DurableLog,
-        upTo applied: LogIndex
+        _ floor: LogIndex,
+        _ ceiling: LogIndex
     ) throws(LogStorageError) -> StampTime? {
-        var end = min(applied, try log.lastIndex()).next.rawValue
+        var end = min(ceiling, try log.lastIndex()).next.rawValue
         let searched = min(end, ReplicaLimits.stampSearchEntries)
-        let first = max(try log.firstIndex().rawValue, end - searched)
+        let first = max(try log.firstIndex().rawValue, floor.next.rawValue, end - searched)
         while first < end {
             let start = max(first, end - min(end, ReplicaLimits.stampSearchStep))
             let entries = try log.entries(from: LogIndex(start), to: LogIndex(end), bytesMax: .max)

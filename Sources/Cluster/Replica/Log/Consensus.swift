@@ -194,6 +194,7 @@ package struct Consensus: ~Copyable {
     mutating func updateClocks(_ now: MonotonicTime, _ wall: WallTime) {
         (monotonic, self.wall) = (now, wall)
         running.advance(to: now)
+        stamps.run(now: now)
     }
 
     /// Handles the requests of one event loop.
@@ -226,7 +227,7 @@ package struct Consensus: ~Copyable {
         _ report: ApplyReport,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        if let stamp = report.stampMin { stamps.record(stamp, now: monotonic) }
+        if let stamp = report.stampMin { stamps.raise(to: stamp, now: monotonic) }
         switch corruption.stateApplied(report) {
         case .ignore: return
         case .update: break
@@ -252,7 +253,7 @@ package struct Consensus: ~Copyable {
     ) throws(ReplicaError) -> LogWrite? {
         while let ready = try nextReady(&effects) {
             if let change = ready.leadership {
-                updateLeadership(change, &effects)
+                try updateLeadership(change, &effects)
                 try retryHeld(&effects)
             }
             // The commit is published before the messages: a read on this leader must see what
@@ -270,6 +271,8 @@ package struct Consensus: ~Copyable {
             for transfer in ready.snapshotTransfers { send(transfer, &effects) }
             if ready.needsSnapshot { effects.append(.takeSnapshot) }
             for loss in ready.losses { effects.append(.notice(.memberLost(loss))) }
+            // The stamps of the entries that a snapshot replaces never arrive.
+            if ready.write?.snapshot != nil { stamps = StampClock() }
             if let write = ready.write { return write }
         }
         invariant(leadership == node.leadership, "each change of leadership is published")
@@ -339,7 +342,8 @@ extension Consensus {
             }
         }
         let stamp = entries.reversed().lazy.compactMap(StampClock.stamp).first
-        if let stamp { stamps.record(stamp, now: monotonic) }
+        if let stamp, isLeader { stamps.raise(to: stamp, now: monotonic) }
+        if let stamp, !isLeader { stamps.follow(stamp, now: monotonic) }
         // A corrupt state is not updated. The state that replaces it gets these entries again.
         let isDropped = corruption.isCorrupt
         if isDropped {
@@ -355,7 +359,7 @@ extension Consensus {
     private mutating func updateLeadership(
         _ change: Leadership,
         _ effects: inout [ConsensusEffect]
-    ) {
+    ) throws(ReplicaError) {
         precondition(change.term >= leadership?.term ?? .zero, "terms never decrease")
         invariant(change != leadership, "a leadership is reported once")
         if leadership?.leader != change.leader {
@@ -369,8 +373,12 @@ extension Consensus {
         (refills, catchUps) = (MemberRefills(), CatchUps())
         levelControl.leadershipChanged()
         spaceControl = SpaceControl()
-        monitorLag(node.status(), &effects)
-        if change.role == .leader { stamps.beginTerm(now: monotonic, wall: wall) }
+        let status = node.status()
+        monitorLag(status, &effects)
+        if change.role == .leader {
+            let newest = try StampClock.newest(in: log, after: status.applied, upTo: status.durable)
+            stamps.beginTerm(after: newest, now: monotonic, wall: wall)
+        }
         effects.append(.leadership(change))
     }
 }

@@ -52,6 +52,10 @@ extension Consensus {
         _ responses: inout [ForwardResponse]
     ) throws(ReplicaError) {
         guard let last = proposals.last?.id else { return }
+        // A leader's clock for stamps is set when its leadership is published.
+        guard leadership?.role == .leader else {
+            return responses += proposals.map { ForwardResponse(id: $0.id, outcome: .notLeader) }
+        }
         var payloads = proposals.map(\.payload)
         for offset in payloads.indices { stamp(&payloads[offset]) }
         do {

@@ -115,14 +115,14 @@ extension Consensus {
     }
 
     /// Stamps a client's command, unless it is refused.
-    private func admit(_ payload: inout [UInt8]) -> Refusal? {
+    private mutating func admit(_ payload: inout [UInt8]) -> Refusal? {
         if let refusal = refusal(of: payload) { return refusal }
         stamp(&payload)
         return nil
     }
 
     /// Writes the leader's time into a command before it is proposed.
-    func stamp(_ payload: inout [UInt8]) {
+    mutating func stamp(_ payload: inout [UInt8]) {
         stamps.stamp(&payload, now: monotonic, wall: wall, level: levelControl.level)
     }
 

@@ -175,9 +175,10 @@ final class SessionClient {
     private func succeedHolder() {
         acquireForSuccessor { [self] isAcquired in
             guard isAcquired else { return caller.pause(then: succeedHolder) }
-            // A new leader whose clock is ahead may end the delay early.
-            let clocksDiffer = [.clockDrift, .clockJump, .wallJump].contains { run.tally[$0] > 0 }
-            let isExcused = clocksDiffer && run.lastElection >= round.began
+            // Below level 13, a new leader whose clock is ahead may end the delay early.
+            let faults: [FaultKind] = [.clockDrift, .clockJump, .wallJump, .frozenMachine]
+            let clocksDiffer = faults.contains { run.tally[$0] > 0 }
+            let isExcused = clocksDiffer && run.lastElectionAtOldLevel >= round.began
             if !isExcused, isEarly(for: Self.lockDelay, since: round.earliestEnd) {
                 fail("has a successor within its lock-delay", breaking: .lockDelay)
             }

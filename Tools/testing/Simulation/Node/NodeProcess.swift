@@ -455,6 +455,7 @@ extension NodeProcess: ReplicaSurroundings {
         guard change.role == .leader else { return }
         run.votes.elected(host, with: consensus.status)
         run.lastElection = run.now
+        if sharedStatus.current.level < .thirteen { run.lastElectionAtOldLevel = run.now }
     }
 
     func leasesExpired(_ leases: [Lease]) {}

@@ -29,6 +29,8 @@ package final class SimulationRun {
     package var tally = Tally()
     /// When the last leader was elected.
     var lastElection = Int64.min
+    /// When the last leader was elected whose state was below level 13.
+    var lastElectionAtOldLevel = Int64.min
     /// When a machine's clock last jumped ahead.
     var lastClockJump = Int64.min
     /// The faults are over.
