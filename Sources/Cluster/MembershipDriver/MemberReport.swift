@@ -71,6 +71,7 @@ struct MemberReport {
     private func write(_ state: MemberStateHealth?, to json: inout JSONWriter) {
         json.member("EqualAt", (state?.equalAt ?? .zero).rawValue)
         json.member("DiffersAt", (state?.divergence?.differsAt ?? .zero).rawValue)
+        if state?.divergence?.hasLostWrites == true { json.member("HasLostWrites", true) }
         let isCorrupt = state?.divergence != nil
         let health = isCorrupt ? "wrong" : state?.isDisputed == true ? "disputed" : "good"
         let isKnown = isCorrupt || state?.equalAt ?? .zero > .zero

@@ -11,6 +11,7 @@
 // - commit an entry of an older term by counting copies (figure_8, own_term_only).
 // - elect a leader by the vote of a node that is known to have lost entries, unless the candidate
 //   has them (older_disk_votes). A leader that learns of such a loss lowers the node's match index.
+// - acknowledge or replace a committed entry that the leader contradicts (`LostWriteTests`).
 // - trap on input from a peer (bad_messages), a client or the disk (`ValueTests`, `NodeTests`).
 //   Traps are for bugs in the caller or here.
 //

@@ -71,6 +71,10 @@ package struct RaftNode: ~Copyable {
     /// or lost the end of the log. The node starts no election then, and votes only for logs that
     /// have that entry. The caller stores every change, and passes it in `RestoredState`.
     package internal(set) var forgotten: LogPosition?
+    /// An index at which this node and a leader have committed different entries: other voters have
+    /// lost what they acknowledged. This log may be the last copy, so the node accepts no entry and
+    /// no snapshot, and starts no election. The caller stores it, and sets it after a restart.
+    package var conflict: LogIndex?
 
     /// The followers' progress. Like `reads` and `transfer`, it is empty unless this node leads.
     var tracker = Tracker()

@@ -129,6 +129,14 @@ import Testing
         #expect(corrupt == ["state-corrupt", "member-behind"])
     }
 
+    @Test func `the holder of lost writes is neither behind nor to be refilled`() {
+        var overview = cluster()
+        (overview.members[2].data, overview.members[2].lag) = ("wrong", 20_000)
+        overview.members[2].hasLostWrites = true
+        #expect(overview.findings.map(\.kind) == ["state-corrupt"])
+        #expect(overview.findings.allSatisfy { $0.advice.hasPrefix("Keep a copy") })
+    }
+
     @Test(arguments: [(100, 9, true), (100, 11, false), (1_000, 50, false), (5, 1, false)])
     func `a disk is short by its share and by its bytes`(_ size: Int, _ free: Int, _ short: Bool) {
         let found = kinds {

@@ -87,6 +87,31 @@ def test_an_older_disk_and_a_lagging_member_do_not_outvote_the_only_copy(cluster
         eventually(lambda node=node: stale(node, "colour") == b"green", what=f"the value on {node.name}")
 
 
+def test_the_last_holder_of_a_lost_write_says_so_and_keeps_it(cluster):
+    holder = cluster.start().leader()
+    restored, lagging = cluster.followers()
+    copy = copy_directory(restored)
+    lagging.kill()
+    # The second write stores that the first is committed.
+    assert write(holder, "colour", b"green") == write(holder, "shape", b"round") == 200
+    holder.kill()
+    restore_directory(restored, copy)
+    restored.spawn()
+    lagging.spawn()
+    eventually(lambda: is_ready(restored) and write(lagging, "size", b"large") == 200, 60, "a new leader")
+
+    def is_named():
+        return f"{holder.name} has writes that the cluster has lost" in roost(lagging, "status", "--no-rates")[1]
+
+    for _ in range(2):
+        holder.spawn()
+        eventually(lambda: "writes that the cluster has lost" in str(http_get(f"{holder.http}/readyz?verbose")[1]), 60)
+        eventually(is_named, 60, "the holder's problem")
+        assert roost(lagging, "raft", "refill", holder.name)[0] != 0
+        holder.kill()
+    assert "the log lacks acknowledged entries" not in holder.log()
+
+
 def on_small_disks(nodes, memory_disk, mebibytes):
     disks = [memory_disk(mebibytes) for _ in nodes]
     for node, disk in zip(nodes, disks, strict=True):

@@ -215,6 +215,7 @@ struct Diagnosis {
         guard member.isReachable else {
             return [absence(of: member), disk(of: member), snapshots(of: member)].compactMap { $0 }
         }
+        if member.hasLostWrites { return [member.lostWrites] }
         let links = LinkDiagnosis(cluster)
         // The expired certificate has its own finding, which explains all failed handshakes.
         let isExplained = hasExpiredCertificate && member.requestFailure?.concernsTLS == true

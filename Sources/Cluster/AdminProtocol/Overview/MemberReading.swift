@@ -15,6 +15,8 @@ package struct MemberReading: Sendable {
     var levelMax: UInt64 = 0
     /// The result of the corruption check, as in /v1/roost/members.
     var data = ""
+    /// Whether the member has writes that the cluster has lost.
+    var hasLostWrites = false
     /// The leader's judgment, as in /v1/roost/members; nil if no leader has given one.
     var condition: String?
     /// The names of the running voters with which the member has no contact.
@@ -46,6 +48,7 @@ package struct MemberReading: Sendable {
         )
         (levelMin, levelMax) = (row.number("LevelMin") ?? 0, row.number("LevelMax") ?? 0)
         data = row.text("Data")
+        hasLostWrites = row.value(of: "HasLostWrites") == .bool(true)
         guard isOfLeader else { return }
         condition = ["", "unknown"].contains(row.text("Health")) ? nil : row.text("Health")
         if case .array(let names)? = row.value(of: "CutOffFrom") {
@@ -69,6 +72,19 @@ package struct MemberReading: Sendable {
         guard let report else { return [] }
         let backups = report.backups?.finding(of: name, upSeconds: report.upMilliseconds / 1_000)
         return [backups, report.history?.finding(of: name)].compactMap { $0 }
+    }
+
+    var lostWrites: Finding {
+        Finding(
+            "state-corrupt",
+            .critical,
+            member: name,
+            text:
+                "\(name) has writes that the cluster has lost, so it counts as corrupt and serves "
+                + "no clients. Another voter has probably started from an older disk.",
+            advice: "Keep a copy of its data directory, which may be the last with those writes. "
+                + "Then see \"The cluster has lost writes\" in operate/Recovery.md."
+        )
     }
 
     var isCorrupt: Bool { data == "wrong" || report?.failure(of: "state") != nil }

@@ -65,6 +65,12 @@ extension Planner {
                     "state of \(roster.label(of: node)) is not corrupt; nothing to refill"
                 )
             }
+            guard report.memberStates[node]?.divergence?.hasLostWrites != true else {
+                throw .conflict(
+                    "\(roster.label(of: node)) has writes that the cluster has lost; keep a copy "
+                        + "of its data directory, then rebuild it"
+                )
+            }
             return [.perform(.refill(node))]
         }
     }

@@ -79,6 +79,14 @@ struct CorruptionCheck {
         if let divergence { state = .catchingUp(divergence, target: max(index, commit)) }
     }
 
+    /// Raft has found that the cluster lacks an entry that this node has committed.
+    /// - Returns: set if that is news.
+    mutating func conflictFound(at index: LogIndex) -> Divergence? {
+        guard divergence?.hasLostWrites != true else { return nil }
+        state = .corrupt(Divergence(conflictAt: index))
+        return divergence
+    }
+
     /// Each leader compares the states from scratch.
     mutating func leadershipChanged() {
         checker = CorruptionChecker()

@@ -5,7 +5,8 @@ import RaftStore
 /// Performs what `CorruptionCheck` decides. Followers report digests to the leader, which replies
 /// with its result. A node with a corrupt state stops applying and serving and does not lead, but
 /// still votes and stores entries: its log is intact. An administrator's `refill` replaces the
-/// state with a new snapshot of the leader.
+/// state with a new snapshot of the leader. A node whose log has writes that the cluster has lost
+/// counts as corrupt too, but keeps its log and its state as they are.
 extension Consensus {
     package var divergence: Divergence? { corruption.divergence }
 
@@ -64,6 +65,15 @@ extension Consensus {
         stopServing(found, &effects)
     }
 
+    /// Stops serving if Raft has found a conflict with the leader's log.
+    mutating func checkForConflict(_ effects: inout [ConsensusEffect]) {
+        guard let index = node.conflict, let found = corruption.conflictFound(at: index) else {
+            return
+        }
+        replacement = nil
+        stopServing(found, &effects)
+    }
+
     private mutating func stopServing(_ found: Divergence, _ effects: inout [ConsensusEffect]) {
         invariant(corruption.isCorrupt, "a state that stops serving takes no more entries")
         node.setUnfitToLead(true)
@@ -76,7 +86,7 @@ extension Consensus {
     /// Whether a received snapshot replaces a corrupt state while the log, which is ahead of it, is
     /// kept. All other snapshots are installed through Raft.
     func acceptsReplacement(_ manifest: SnapshotManifest, from leader: NodeID) -> Bool {
-        corruption.isCorrupt && leadership?.leader == leader
+        corruption.isCorrupt && node.conflict == nil && leadership?.leader == leader
             && manifest.index <= node.status().last
     }
 

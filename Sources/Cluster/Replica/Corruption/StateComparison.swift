@@ -14,12 +14,24 @@ package struct Divergence: Hashable, Sendable {
         self.differsAt = differsAt
     }
 
+    /// This node and the cluster have committed different entries at the index.
+    init(conflictAt index: LogIndex) { self.init(equalAt: index, differsAt: index) }
+
+    /// The node has writes that the cluster has lost; no refill may replace them. The two indexes
+    /// are equal only then, which tells the node's next process and its leader.
+    package var hasLostWrites: Bool { differsAt > .zero && equalAt == differsAt }
+
     /// The state was damaged, and the node asks for the leader's by itself.
     package var isLost: Bool { differsAt == .zero }
 
     package var text: String {
         guard !isLost else {
             return "state is corrupt; not serving until the leader's has replaced it"
+        }
+        guard !hasLostWrites else {
+            return "state is corrupt: this node has writes that the cluster has lost, from index "
+                + "\(differsAt.rawValue) on; not serving; keep a copy of its data directory, "
+                + "then rebuild it"
         }
         return "state is corrupt (last match at index \(equalAt.rawValue), mismatch at "
             + "\(differsAt.rawValue)); not serving; run roost raft refill"

@@ -102,6 +102,7 @@ package struct Consensus: ~Copyable {
         // If the log has regained the forgotten entries, their stored position must be removed.
         publishedForgotten = node.forgotten == nil ? restored.forgotten : nil
         if divergence != nil { node.setUnfitToLead(true) }
+        if let divergence, divergence.hasLostWrites { node.conflict = divergence.differsAt }
     }
 
     package var status: Status { node.status() }

@@ -15,6 +15,7 @@ extension Consensus {
             if case .storage = error { throw .raft(error) }
             effects.append(.invalidMessage(error))
         }
+        checkForConflict(&effects)
     }
 
     /// Handles the requests that another node has forwarded for its clients.
@@ -163,6 +164,9 @@ extension Consensus {
     }
 
     mutating func send(_ transfer: SnapshotTransfer, _ effects: inout [ConsensusEffect]) {
+        guard memberStates[transfer.to]?.divergence?.hasLostWrites != true else {
+            return node.snapshotSent(to: transfer.to, succeeded: false)
+        }
         catchUps.began(transfer, now: now)
         effects.append(.sendSnapshot(transfer))
     }

@@ -8,7 +8,7 @@ extension RaftNode {
         memberships.isElectable(id, commit: log.commit) && !isRemoved && !isStorageFailed
             && !isUnfitToLead && !isStorageStalled
             && pendingSnapshot == nil && forgotten == nil && log.end >= knownCommitted
-            && !awaitsReports && !avoidsLeading
+            && !awaitsReports && !avoidsLeading && conflict == nil
     }
 
     // MARK: Time

@@ -86,6 +86,12 @@ extension RaftNode {
         from node: NodeID
     ) throws(LogStorageError) {
         precondition(role == .follower && leader == node, "only its leader changes a node's log")
+        guard conflict == nil else { return }
+        if let index = try contradiction(in: append) {
+            // Until the leader has committed its entry, a node with this one may still replace it.
+            if append.commit >= index { conflict = index }
+            return
+        }
         leaderCommit = append.commit
         if append.previousIndex < log.commit {
             return send(to: node, .appendResponse(.accepted(match: log.commit)))
@@ -101,6 +107,28 @@ extension RaftNode {
         // check for lost messages, it sends another, which raises nothing and is answered.
         if append.entries.isEmpty, isNew { return }
         send(to: node, .appendResponse(.accepted(match: match)))
+    }
+
+    /// The first index at which the message contradicts an entry that is committed here. With
+    /// intact disks there is none: each leader has all committed entries (thesis §3.6).
+    private func contradiction(in append: Message.Append) throws(LogStorageError) -> LogIndex? {
+        guard append.previousIndex <= log.commit else { return nil }
+        if try contradicts(append.previousTerm, at: append.previousIndex) {
+            return append.previousIndex
+        }
+        for entry in append.entries.prefix(log.commit.count(after: append.previousIndex))
+        where try contradicts(entry.term, at: entry.index) {
+            return entry.index
+        }
+        return nil
+    }
+
+    /// Whether the committed entry at the index has another term. Of one that a snapshot covers, it
+    /// is only known that its term is no later than the last committed one. While that snapshot is
+    /// installed nothing is durable, and the storage still has the log that it replaces.
+    private func contradicts(_ other: Term, at index: LogIndex) throws(LogStorageError) -> Bool {
+        if index <= log.durable, let own = try log.term(at: index) { return own != other }
+        return try log.term(at: log.commit).map { $0 < other } ?? false
     }
 
     private mutating func reject(
@@ -151,6 +179,12 @@ extension RaftNode {
         from node: NodeID
     ) throws(LogStorageError) {
         precondition(role == .follower && leader == node, "only its leader replaces a node's log")
+        if conflict == nil, snapshot.index <= log.commit,
+            try contradicts(snapshot.term, at: snapshot.index)
+        {
+            conflict = snapshot.index
+        }
+        guard conflict == nil else { return }
         if snapshot.index > log.commit {
             if try log.term(at: snapshot.index) == snapshot.term {
                 _ = log.commit(to: snapshot.index)
