@@ -91,7 +91,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "NodeStore": """
         Bytes Clocks HistoryStore LMDB LogCommands Platform Raft RaftStore Replica StateMachine
         """,
-        "PeerProtocol": "AdminProtocol Bytes HistoryStore LogCommands Raft Replica StateMachine",
+        "PeerProtocol": """
+        AdminProtocol Bytes Clocks HistoryStore LogCommands Raft Replica StateMachine
+        """,
         "PeerTransport": """
         AdminProtocol Bytes Fairness HistoryStore Listeners LogCommands Logging Membership
         NIOConcurrencyHelpers NIOCore NIOPosix NIOSSL NIOTLS PeerProtocol Platform Raft RaftStore

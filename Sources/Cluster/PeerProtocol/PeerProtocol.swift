@@ -6,5 +6,6 @@
 // The module opens no socket and keeps no state.
 //
 // Map: `PeerFrame` is a frame, `FrameHead` its header, `Greeting` and `Introduction` the
-// handshake; `MessageCodec`, `RequestCodec`, `StateCodec`, `HistoryCodec`, `HealthCodec` and
-// `AdminCodec` encode the bodies. `Legacy` has the first frames for versions before level 3.
+// handshake; `MessageCodec`, `RequestCodec`, `LeaseNewsCodec`, `StateCodec`, `HistoryCodec`,
+// `HealthCodec` and `AdminCodec` encode the bodies. `Legacy` has the first frames for versions
+// before level 3.

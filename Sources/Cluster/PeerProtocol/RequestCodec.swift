@@ -9,14 +9,14 @@ import Replica
 ///                | count | (ZooKeeper session 8) * count
 ///                | count | (Consul session: length, bytes) * count
 ///                | count | (node: length, bytes; check: length, bytes) * count
-///                | count | (excused Consul session: length, bytes) * count |
+///                | count | (excused Consul session: length, bytes) * count | `LeaseNewsCodec` |
 ///     responses: | count | (id, outcome 1, body) * count |
 ///                0 placed | index | term |    1 not leader    2 refused | reason 1 | body |
 ///     reasons:   0 no leader   1 disk full: text   2 overloaded   3 too large: bytes, limit
 ///                4 timed out   5 stopping   6 unknown command
 ///
-/// Numbers without a width are varints. The excused sessions are left out if there are none, and
-/// only a leader that can apply level 12 gets any.
+/// Numbers without a width are varints. The requests end before the news or the excused sessions if
+/// the rest is empty. Only a leader that can apply level 12 gets such sessions, or level 13 news.
 enum RequestCodec {
     static func write(_ requests: ForwardedRequests, to writer: inout ByteWriter) {
         writer.varint(UInt64(requests.proposals.count))
@@ -34,9 +34,10 @@ enum RequestCodec {
             writer.varBytes(check.node.bytes)
             writer.varBytes(check.check.bytes)
         }
-        guard !beats.excused.isEmpty else { return }
+        guard !beats.excused.isEmpty || !requests.news.isEmpty else { return }
         writer.varint(UInt64(beats.excused.count))
         for session in beats.excused { writer.varBytes(session.bytes) }
+        if !requests.news.isEmpty { LeaseNewsCodec.write(requests.news, to: &writer) }
     }
 
     @_lifetime(reader: copy reader)
@@ -61,6 +62,7 @@ enum RequestCodec {
         for _ in 0..<(reader.isAtEnd ? 0 : try reader.count(bytesMin: 1)) {
             requests.heartbeats.excused.insert(ByteString(try reader.varBytes().copiedBytes()))
         }
+        if !reader.isAtEnd { requests.news = try LeaseNewsCodec.news(&reader) }
         return requests
     }
 

@@ -8,5 +8,5 @@
 // and forwards the clients' writes; in `Reads/`, `ClientReads` has their reads confirmed. `Leader/`
 // has what only a leader does: expiry, levels, full disks, followers that catch up, and restores.
 // `Corruption/` compares the members' states. `Health/` has readiness, and the members' health.
-// `Renewals/` finds the ZooKeeper sessions whose renewals do not reach the leader, and the times in
-// which a member was too busy to read any.
+// `Renewals/` finds the ZooKeeper sessions whose renewals do not reach the leader, the times in
+// which a member was too busy to read any, and whose clients that concerns.

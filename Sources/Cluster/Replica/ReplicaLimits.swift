@@ -111,8 +111,16 @@ package struct ReplicaLimits: Sendable {
     static let healthTicks = 5
     /// The usual time between two of Raft's ticks, at which the clock of leases advances.
     static let listeningMilliseconds: Milliseconds = 50
-    /// The recent time by which a leader judges whether busy servers delay its expiries.
-    static let expiryDelayWindowMilliseconds: Milliseconds = 10_000
+    /// The most that busy servers add to a Consul lease that was last renewed at another server.
+    static let movedRenewalMilliseconds: Milliseconds = 4_000
+    /// The delay of an expiry that the status shows, and for how long after the expiry.
+    static let notableDelayMilliseconds: Milliseconds = 3_000
+    static let delayNoticeMilliseconds: Milliseconds = 5_000
+    /// How long a server takes a silent client for its own, and how often it claims the leases of
+    /// its clients while it is busy.
+    static let ownClientMilliseconds: Milliseconds = 600_000
+    static let claimMilliseconds: Milliseconds = 1_000
+    static let leasesPerMessage = 256
     /// For how many ticks a member that was allowed to stop counts as stopping, unless it restarts.
     package static let grantedStopTicks = 400
     /// A leader that was heard within this many ticks has missed no heartbeat.

@@ -8,12 +8,16 @@ import Synchronization
 /// who makes it.
 package final class SharedStatus: Sendable {
     private let status: Mutex<ReplicaStatus>
+    /// Apart from the status, which is copied for many requests.
+    private let holders = Mutex<[ExpiryHolder]>([])
 
     package init(_ status: ReplicaStatus) {
         self.status = Mutex(status)
     }
 
     package var current: ReplicaStatus { status.withLock { $0 } }
+    /// Those for whom this leader delays expiries.
+    package var expiryHolders: [ExpiryHolder] { holders.withLock { $0 } }
 
     // MARK: The replica's thread
 
@@ -71,6 +75,8 @@ package final class SharedStatus: Sendable {
     }
 
     func setLag(_ lag: Lag?) { status.withLock { $0.lag = lag } }
+
+    func setExpiryHolders(_ new: [ExpiryHolder]) { holders.withLock { $0 = new } }
 
     func setClusterOutOfSpace(_ isOutOfSpace: Bool) {
         status.withLock { $0.isClusterOutOfSpace = isOutOfSpace }

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Bytes
+import Clocks
 import HistoryStore
 import LogCommands
 import Raft
@@ -125,6 +126,21 @@ import Testing
         let read: Heartbeats? =
             if case .requests(let read) = try Self.decode(bytes) { read.heartbeats } else { nil }
         #expect(read == requests.heartbeats)
+    }
+
+    @Test func `news of leases arrives as it was told`() throws {
+        let key = CheckKey(node: "n1", check: "web")
+        let changes: [LeaseChange] = [
+            .started(.zooKeeper(SessionID(-5)), durationMilliseconds: 4_000, holder: .max),
+            .timed(.critical(key), durationMilliseconds: 9, deadline: .max, waitMilliseconds: 7),
+            .ended(.consul("s")),
+        ]
+        var requests = Self.requests()
+        requests.news.changes = changes.map { IndexedLeaseChange($0, at: LogIndex(300)) }
+        requests.news.claims = [.check(key), .consul("")]
+        let frame = try Self.decode(PeerFrame.requests(requests).encoded())
+        let read: ForwardedRequests? = if case .requests(let read) = frame { read } else { nil }
+        #expect(read?.news == requests.news && read?.heartbeats == requests.heartbeats)
     }
 
     @Test(arguments: 0..<7) func `health arrives as it was told`(_ place: Int) throws {

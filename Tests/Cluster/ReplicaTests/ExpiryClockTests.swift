@@ -117,15 +117,4 @@ struct ExpiryClockTests {
         #expect(clock.expired(now: 1_299_000) == [])
         #expect(clock.expired(now: 1_300_100) == [1])
     }
-
-    @Test(arguments: [(0, 20), (30, 50), (900, 140)])
-    func `a busy agent keeps a session for two minutes at most`(busy: Int64, end: Int64) {
-        var clock = ExpiryClock<Int>()
-        clock.start(1, duration: 20_000, now: 0)
-        let ended = (Int64(0)...200).first { second in
-            if second <= busy { clock.excuse(1, until: MonotonicTime(second * 1_000)) }
-            return clock.expired(now: MonotonicTime(second * 1_000 + 100)) == [1]
-        }
-        #expect(ended == end)
-    }
 }

@@ -44,7 +44,7 @@ import TimeLiterals
         var tasks = tasks()
         var heartbeats = Heartbeats()
         heartbeats.zooKeeper = [SessionID(1)]
-        tasks.renew(heartbeats, now: 900)
+        tasks.renew(heartbeats, through: NodeID(1), now: 900)
         let early = tasks.tick(now: 1_500, wall: 0, term: Term(1), applied: LogIndex(1))
         #expect(expired(early) == [])
         let late = tasks.tick(now: 2_000, wall: 0, term: Term(1), applied: LogIndex(1))

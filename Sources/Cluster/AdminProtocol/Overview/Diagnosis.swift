@@ -26,6 +26,22 @@ struct Diagnosis {
     var notices: [Finding] {
         heldClients + cluster.members.compactMap(slowDisk(of:)).filter { $0.severity == .info }
             + LinkDiagnosis(cluster).notices + cluster.members.compactMap(longWork(of:))
+            + heldExpiries
+    }
+
+    private var heldExpiries: [Finding] {
+        cluster.members.flatMap { $0.report?.expiryHolders ?? [] }.map { name in
+            Finding(
+                "expiries-held",
+                .info,
+                member: name,
+                text: "\(name.isEmpty ? "A busy agent" : name) holds back the expiry of sessions "
+                    + "or TTL checks, because their renewals may wait there unread.",
+                advice: name.isEmpty
+                    ? "Search the agents' logs for \"was busy\"."
+                    : "Its dead clients keep their locks longer. Check its disk and processor time."
+            )
+        }
     }
 
     private func longWork(of member: MemberReading) -> Finding? {

@@ -73,6 +73,8 @@ package struct OwnReport: Equatable, Sendable {
     package var fills: [LimitFill] = []
     /// The longest recent work of an event loop or the applier; empty if none was long.
     package var longWork = ""
+    /// The busy servers for which this leader delays expiries. An empty name stands for agents.
+    package var expiryHolders: [String] = []
 
     package init() {}
 
@@ -115,6 +117,9 @@ package struct OwnReport: Equatable, Sendable {
         diskLackingBytes = whole.number("DiskLackingBytes") ?? 0
         snapshotFailure = whole.text("SnapshotFailure")
         longWork = whole.text("LongWork")
+        if case .array(let names)? = whole.value(of: "ExpiryHolders") {
+            for case .string(let name) in names { expiryHolders.append(name.text) }
+        }
         wallMilliseconds = whole.number("Clock")
         if case .array(let rows)? = whole.value(of: "Limits") {
             fills = rows.compactMap(LimitFill.init(row:))
@@ -183,6 +188,10 @@ package struct OwnReport: Equatable, Sendable {
         json.name("OpenPorts")
         json.texts(openPorts.map { ByteString($0) })
         if !longWork.isEmpty { json.member("LongWork", ByteString(longWork)) }
+        if !expiryHolders.isEmpty {
+            json.name("ExpiryHolders")
+            json.texts(expiryHolders.map { ByteString($0) })
+        }
         json.name("HeldClients")
         json.texts(heldClients.map { ByteString($0) })
         json.name("Limits")

@@ -183,6 +183,9 @@ package final class Applier {
         wakeLoops(results, batch.origins)
         let startsLeases = batch.startsLeases || results.contains { $0.hasRestore }
         var report = try report(results, startsLeases: startsLeases)
+        if !report.leases.isEmpty, !batch.origins.isEmpty {
+            report.ownLeases = LeaseLoader.own(among: report.leases, results, batch.origins)
+        }
         report.hasOthers = batch.origins.count < batch.entries.count
         report.weight = batch.origins.reduce(0) { $0 + Int($1.origin.weight) }
         return report

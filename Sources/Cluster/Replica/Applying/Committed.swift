@@ -79,6 +79,8 @@ package struct ApplyReport: Sendable {
     package var leasesAll: [LeaseChange]?
     /// Changed leases, in order.
     package var leases: [LeaseChange] = []
+    /// The running ones of `leases` that a request of this node has changed last.
+    var ownLeases: Set<Lease> = []
     /// All leases that still run; set if more have ended than `leases` lists.
     package var remainingLeases: Set<Lease>?
     /// When the next token expires, or `.max` if none does. It is reported with `leasesAll`, and

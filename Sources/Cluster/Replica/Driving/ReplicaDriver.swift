@@ -266,6 +266,9 @@ package struct ReplicaDriver: ~Copyable {
         case .diverged(let divergence): publish(divergence, surroundings)
         case .notice(let notice):
             if case .behind(let lag) = notice { sharedStatus.setLag(lag) }
+            if case .expiriesDelayed(let holders) = notice {
+                sharedStatus.setExpiryHolders(holders)
+            }
             surroundings.noticed(notice, of: consensus)
         }
     }

@@ -34,7 +34,7 @@ struct HealthExchange {
     func isCurrent(_ node: NodeID) -> Bool { peers[node]?.health.isCurrent == true }
 
     var isAnyPeerFull: Bool { peers.values.contains { !$0.health.hasSpace } }
-    var isAnyPeerBusy: Bool { peers.values.contains { $0.health.isBusy } }
+    var busyPeers: [NodeID] { peers.compactMap { $1.health.isBusy ? $0 : nil } }
 
     /// What this node and its contacts say of themselves.
     func told(ownID: NodeID) -> [NodeID: MemberHealth] {

@@ -1,7 +1,17 @@
 package import Clocks
-package import Fairness
 import HeapModule
 import Invariants
+package import Raft
+
+/// What is known of a lease's client since the lease was started or last renewed.
+package struct LeaseSilence {
+    var since: MonotonicTime
+    var deadline: MonotonicTime
+    /// The server through which the client last gave a sign of life; nil if that is unknown.
+    var server: NodeID?
+    /// The time after `since` in which the lease's own agent was busy.
+    var agentMilliseconds: Milliseconds = 0
+}
 
 /// Deadlines of leases: ZooKeeper sessions, Consul sessions with a TTL, and TTL checks.
 ///
@@ -11,12 +21,10 @@ import Invariants
 package struct ExpiryClock<Lease: Hashable> {
     private struct Timer {
         var durationMilliseconds: Milliseconds
-        var deadline: MonotonicTime
-        /// When the lease was started or last renewed.
-        var since: MonotonicTime
-        /// The time after `since` in which the lease's own agent was busy.
-        var excusedMilliseconds: Milliseconds = 0
+        var silence: LeaseSilence
         var holder: UInt64
+        /// The newest index at which a state is known to have the lease.
+        var index: LogIndex
         /// The bucket in which the lease is queued; its entries in other buckets are stale.
         var bucket: Int64 = 0
     }
@@ -46,19 +54,21 @@ package struct ExpiryClock<Lease: Hashable> {
         duration: Milliseconds,
         remainder: Milliseconds? = nil,
         holder: UInt64 = 0,
+        index: LogIndex = .zero,
         now: MonotonicTime
     ) {
         if let timer = timers[lease], timer.durationMilliseconds == duration,
             timer.holder == holder
         {
+            timers[lease]?.index = index
             return
         }
         let deadline = now + (remainder ?? duration)
         timers[lease] = Timer(
             durationMilliseconds: duration,
-            deadline: deadline,
-            since: now,
-            holder: holder
+            silence: LeaseSilence(since: now, deadline: deadline, server: server(of: lease)),
+            holder: holder,
+            index: index
         )
         enqueue(lease, until: deadline)
         removeStale()
@@ -67,24 +77,40 @@ package struct ExpiryClock<Lease: Hashable> {
     /// Restarts a lease's duration.
     /// - Returns: false if there is no such lease.
     @discardableResult
-    package mutating func renew(_ lease: Lease, now: MonotonicTime) -> Bool {
+    package mutating func renew(_ lease: Lease, through server: NodeID? = nil, now: MonotonicTime)
+        -> Bool
+    {
         guard let place = timers.index(forKey: lease) else { return false }
-        timers.values[place].deadline = now + timers.values[place].durationMilliseconds
-        timers.values[place].since = now
-        timers.values[place].excusedMilliseconds = 0
+        let timer = timers.values[place]
+        timers.values[place].silence = LeaseSilence(
+            since: now,
+            deadline: now + timer.durationMilliseconds,
+            server: server ?? timer.silence.server
+        )
         return true
+    }
+
+    func server(of lease: Lease) -> NodeID? { timers[lease]?.silence.server }
+
+    mutating func assign(_ lease: Lease, to server: NodeID) {
+        timers[lease]?.silence.server = server
+    }
+
+    /// Whether a state after this index has the lease.
+    func isKnown(_ lease: Lease, after index: LogIndex) -> Bool {
+        timers[lease]?.index ?? .zero > index
     }
 
     /// Excuses the time since the lease's last renewal.
     mutating func excuse(_ lease: Lease, until now: MonotonicTime) {
-        guard let since = timers[lease]?.since else { return }
-        timers[lease]?.excusedMilliseconds = now - since
+        guard let since = timers[lease]?.silence.since else { return }
+        timers[lease]?.silence.agentMilliseconds = now - since
     }
 
     /// Brings a lease's deadline forward, until it is renewed.
     mutating func shorten(_ lease: Lease, to deadline: MonotonicTime) {
-        guard let timer = timers[lease], deadline < timer.deadline else { return }
-        timers[lease]?.deadline = deadline
+        guard let timer = timers[lease], deadline < timer.silence.deadline else { return }
+        timers[lease]?.silence.deadline = deadline
         enqueue(lease, until: deadline)
         removeStale()
     }
@@ -97,8 +123,9 @@ package struct ExpiryClock<Lease: Hashable> {
         removeStale()
     }
 
-    mutating func stopAll(except remaining: Set<Lease>) {
-        timers = timers.filter { remaining.contains($0.key) }
+    /// - Parameter remaining: the leases of the state at this index.
+    mutating func stopAll(except remaining: Set<Lease>, at index: LogIndex) {
+        timers = timers.filter { remaining.contains($0.key) || $0.value.index > index }
         removeStale()
     }
 
@@ -108,9 +135,11 @@ package struct ExpiryClock<Lease: Hashable> {
 
     /// Leases that expired by `now`. Each is returned again after another full duration unless it
     /// is stopped, as the proposal that ends it may be lost.
-    /// - Parameter clock: extends the deadlines by the time that it excuses.
-    package mutating func expired(now: MonotonicTime, by clock: ListeningClock = .init()) -> [Lease]
-    {
+    /// - Parameter excused: the time by which a deadline that has come is extended.
+    package mutating func expired(
+        now: MonotonicTime,
+        excused: (Lease, LeaseSilence) -> Milliseconds = { _, _ in 0 }
+    ) -> [Lease] {
         var ended: [Lease] = []
         while let bucket = order.min, Self.end(ofBucket: bucket) <= now {
             order.removeMin()
@@ -118,7 +147,7 @@ package struct ExpiryClock<Lease: Hashable> {
             invariant(!due.isEmpty, "a queued bucket has entries")
             entryCount -= due.count
             for lease in due where timers[lease]?.bucket == bucket {
-                if hasExpired(lease, now: now, by: clock) { ended.append(lease) }
+                if hasExpired(lease, now: now, excused: excused) { ended.append(lease) }
             }
         }
         invariant(entryCount >= timers.count, "every lease is queued")
@@ -130,15 +159,14 @@ package struct ExpiryClock<Lease: Hashable> {
     }
 
     /// Queues the lease again in any case.
-    private mutating func hasExpired(_ lease: Lease, now: MonotonicTime, by clock: ListeningClock)
-        -> Bool
-    {
+    private mutating func hasExpired(
+        _ lease: Lease,
+        now: MonotonicTime,
+        excused: (Lease, LeaseSilence) -> Milliseconds
+    ) -> Bool {
         guard let timer = timers[lease] else { return false }
-        var deadline = timer.deadline
-        if deadline <= now {
-            let own = timer.excusedMilliseconds
-            deadline += clock.excused(since: timer.since, until: now, adding: own)
-        }
+        var deadline = timer.silence.deadline
+        if deadline <= now { deadline += excused(lease, timer.silence) }
         let isOver = deadline <= now
         if isOver { renew(lease, now: now) }
         enqueue(lease, until: isOver ? now + timer.durationMilliseconds : deadline)

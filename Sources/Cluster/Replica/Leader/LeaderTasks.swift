@@ -17,8 +17,9 @@ struct LeaderTasks {
     /// This leader's first entry, once it is committed.
     var termStart: LogIndex?
     private var leases = ExpiryClock<Lease>()
-    /// Knows the times in which some member could not hear its clients.
-    var listening = ListeningClock()
+    /// The index of the state that `leases` follows; nil until they have been read from it.
+    private var leasesIndex: LogIndex?
+    var excuses = LeaseExcuses()
     /// Consul sessions whose end is proposed, and that have not been renewed since.
     private var ending: Set<Lease> = []
     /// The end of the log after these tasks last proposed something in this term.
@@ -52,7 +53,8 @@ struct LeaderTasks {
     /// Forgets all leases: each leader reads them from the state when its term begins.
     mutating func leadershipChanged(isLeader: Bool) {
         termStart = nil
-        leases.removeAll()
+        forgetLeases()
+        excuses.forgetServers()
         (ending, lastProposed, readsAwait, tokenExpiry) = ([], .zero, .zero, .max)
         guard !isLeader else { return }
         containersCheckedAt = nil
@@ -61,12 +63,15 @@ struct LeaderTasks {
     }
 
     /// Stops all leases, until a report with `leasesAll` starts them again.
-    mutating func forgetLeases() { leases.removeAll() }
+    mutating func forgetLeases() {
+        leases.removeAll()
+        leasesIndex = nil
+    }
 
-    mutating func renew(_ heartbeats: Heartbeats, now: MonotonicTime) {
-        for session in heartbeats.zooKeeper { leases.renew(.zooKeeper(session), now: now) }
-        for session in heartbeats.consul { leases.renew(.consul(session), now: now) }
-        for check in heartbeats.checks { leases.renew(.check(check), now: now) }
+    mutating func renew(_ heartbeats: Heartbeats, through server: NodeID, now: MonotonicTime) {
+        for id in heartbeats.zooKeeper { leases.renew(.zooKeeper(id), through: server, now: now) }
+        for id in heartbeats.consul { leases.renew(.consul(id), through: server, now: now) }
+        for key in heartbeats.checks { leases.renew(.check(key), through: server, now: now) }
         for session in heartbeats.excused { leases.excuse(.consul(session), until: now) }
     }
 
@@ -92,13 +97,16 @@ struct LeaderTasks {
     ) {
         guard hasReachedTerm(applied: report.applied) else { return }
         tokenExpiry = report.tokenExpiry ?? tokenExpiry
-        if let all = report.leasesAll {
-            leases.removeAll()
-            for change in all { update(change, now: now, wall: wall, uptime: uptime) }
+        if report.leasesAll != nil { leases.removeAll() }
+        if report.leasesAll != nil || leasesIndex != nil { leasesIndex = report.applied }
+        for change in report.leasesAll ?? [] {
+            update(change, at: report.applied, now: now, wall: wall, uptime: uptime)
         }
-        for change in report.leases { update(change, now: now, wall: wall, uptime: uptime) }
+        for change in report.leases {
+            update(change, at: report.applied, now: now, wall: wall, uptime: uptime)
+        }
         if let remaining = report.remainingLeases {
-            leases.stopAll(except: remaining)
+            leases.stopAll(except: remaining, at: report.applied)
             ending.formIntersection(remaining)
         }
         if let index = report.unreapedThrough { reaper.resume(through: index, now: now) }
@@ -107,15 +115,43 @@ struct LeaderTasks {
         if let rest = report.containers, containers?.isAhead(of: rest) != true { containers = rest }
     }
 
+    /// Notes whose clients have these leases, and follows the changes that this leader has not
+    /// applied yet. So a leader with a slow applier still times the clients of the other servers.
+    mutating func update(
+        _ news: LeaseNews,
+        of server: NodeID,
+        now: MonotonicTime,
+        wall: WallTime = .zero,
+        uptime: Milliseconds = 0
+    ) {
+        guard let leasesIndex else { return }
+        for indexed in news.changes {
+            let change = indexed.change
+            if indexed.index > leasesIndex {
+                update(change, at: indexed.index, now: now, wall: wall, uptime: uptime)
+            }
+            if let lease = change.runningLease, leases.holder(of: lease) == change.holder {
+                leases.assign(lease, to: server)
+            }
+        }
+        // A client that has renewed at another server has left the one that claims it.
+        for lease in news.claims where leases.server(of: lease) == nil {
+            leases.assign(lease, to: server)
+        }
+    }
+
+    /// - Parameter index: the index of the state that has shown the change.
     private mutating func update(
         _ change: LeaseChange,
+        at index: LogIndex,
         now: MonotonicTime,
         wall: WallTime,
         uptime: Milliseconds
     ) {
+        guard !leases.isKnown(change.lease, after: index) else { return }
         switch change {
         case .started(let lease, let duration, let holder):
-            leases.start(lease, duration: duration, holder: holder, now: now)
+            leases.start(lease, duration: duration, holder: holder, index: index, now: now)
         case .timed(let lease, let duration, let deadline, let wait):
             let left =
                 if case .critical = lease {
@@ -129,9 +165,14 @@ struct LeaderTasks {
                 } else {
                     StoredTimers.remainder(ofTTL: duration, expiresAt: deadline, at: wall)
                 }
-            // The deadline stands for the holder, so that only another one restarts the lease.
-            let holder = UInt64(bitPattern: deadline.millisecondsSince1970)
-            leases.start(lease, duration: duration, remainder: left, holder: holder, now: now)
+            leases.start(
+                lease,
+                duration: duration,
+                remainder: left,
+                holder: change.holder,
+                index: index,
+                now: now
+            )
         case .ended(let lease):
             leases.stop(lease)
             ending.remove(lease)
@@ -149,7 +190,8 @@ struct LeaderTasks {
         var actions = endLeases(now: now, term: term)
         let checkedAt = containersCheckedAt ?? now
         containersCheckedAt = checkedAt
-        if listening.silence(since: checkedAt, until: now) >= limits.containerCheckMilliseconds {
+        let waited = excuses.reading.silence(since: checkedAt, until: now)
+        if waited >= limits.containerCheckMilliseconds {
             containersCheckedAt = now
             let search = ContainerSearch(countMax: limits.containersPerCheckMax)
             actions.append(.scan(CleanupScan(znodesDueAt: wall, containers: search)))
@@ -170,7 +212,9 @@ struct LeaderTasks {
     }
 
     private mutating func endLeases(now: MonotonicTime, term: Term) -> [Action] {
-        let expired = leases.expired(now: now, by: listening)
+        var excuses = self.excuses
+        let expired = leases.expired(now: now) { excuses.extend($0, $1, now: now) }
+        self.excuses = excuses
         guard !expired.isEmpty else { return [] }
         var commands: [[UInt8]] = []
         var critical: [OverdueCheck] = []

@@ -26,13 +26,24 @@ package enum LeaseChange: Hashable, Sendable {
     )
     case ended(Lease)
 
-    /// The lease, unless it has ended.
-    var runningLease: Lease? {
+    var lease: Lease {
         switch self {
-        case .started(let lease, _, _), .timed(let lease, _, _, _): lease
-        case .ended: nil
+        case .started(let lease, _, _), .timed(let lease, _, _, _), .ended(let lease): lease
         }
     }
+
+    /// What tells this start of the lease from others. A stored deadline stands for the holder, so
+    /// that only another one restarts the lease.
+    var holder: UInt64 {
+        switch self {
+        case .started(_, _, let holder): holder
+        case .timed(_, _, let deadline, _): UInt64(bitPattern: deadline.millisecondsSince1970)
+        case .ended: 0
+        }
+    }
+
+    /// The lease, unless it has ended.
+    var runningLease: Lease? { if case .ended = self { nil } else { lease } }
 }
 
 /// A check that has been critical for so long that its service is to be deregistered.

@@ -45,6 +45,43 @@ enum LeaseLoader {
         report.remainingLeases = Set(try all(view).compactMap(\.runningLease))
     }
 
+    /// The running leases whose last change in these batches came from one of the requests.
+    static func own(
+        among changes: [LeaseChange],
+        _ batches: some Collection<AppliedBatch>,
+        _ origins: [EntryOrigin]
+    ) -> Set<Lease> {
+        let running = Set(changes.lazy.compactMap(\.runningLease))
+        guard !running.isEmpty else { return [] }
+        var own: Set<Lease> = []
+        var (offset, waiting) = (0, origins[...])
+        for batch in batches {
+            for entry in batch.entries {
+                let isOwn = waiting.first?.offset == offset
+                if isOwn { waiting.removeFirst() }
+                offset += 1
+                for change in batch.changes[entry.changes] {
+                    for lease in leases(of: change) where running.contains(lease) {
+                        if isOwn { own.insert(lease) } else { own.remove(lease) }
+                    }
+                }
+            }
+        }
+        return own
+    }
+
+    /// The leases that the change can start.
+    private static func leases(of change: Change) -> [Lease] {
+        switch change {
+        case .zooKeeperSessionAttached(let id, _): return [.zooKeeper(id)]
+        case .consulSession(let id, _): return [.consul(id)]
+        case .check(let node, _, let id, _), .checkTimers(let node, let id):
+            let key = CheckKey(node: node, check: id)
+            return [.check(key), .critical(key)]
+        default: return []
+        }
+    }
+
     /// Whether the change concerns a Consul session or a check that no longer exists.
     private static func isGone(_ change: Change, _ view: borrowing StateView) throws(StateError)
         -> Bool

@@ -239,6 +239,7 @@ package struct Consensus: ~Copyable {
         }
         levelControl.stateApplied(report, isOfTerm: tasks.hasReachedTerm(applied: report.applied))
         node.applied(upTo: report.applied)
+        backlogs.clients.follow(report, now: monotonic)
         if let changed = report.ensemble { ensemble = changed }
         if let changed = report.autopilot { autopilot = changed }
         guard leadership?.role == .leader else { return }

@@ -17,8 +17,8 @@ package enum ReplicaNotice: Hashable, Sendable {
     case quorumFull(Bool)
     /// This leader has no room for the log that a follower needs after its snapshot.
     case transferOutrun(of: NodeID)
-    /// Whether sessions and TTL checks end late, because this leader or a member is often busy.
-    case expiriesDelayed(Bool)
+    /// This leader ends sessions or TTL checks late, because these are busy; empty when that ends.
+    case expiriesDelayed(by: [ExpiryHolder])
 }
 
 /// Performs what `LagMonitor`, `HealthExchange`, `SpaceControl` and `CatchUps` decide.

@@ -24,7 +24,7 @@ extension Consensus {
         from peer: NodeID,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        if leadership?.role == .leader { renewAsLeader(requests.heartbeats) }
+        if leadership?.role == .leader { hearClients(in: requests, of: peer) }
         guard let first = requests.proposals.first?.id else { return }
         var hasGap = !chainEnds.admits(first, from: peer, in: node.leadership.term)
         var responses: [ForwardResponse] = []

@@ -53,7 +53,6 @@ extension Consensus {
         }
         writeUnderWay = write.snapshot == nil ? .entries : .snapshot
         running.beginWrite()
-        backlogs.writingSince = monotonic
         return true
     }
 
@@ -67,7 +66,6 @@ extension Consensus {
         precondition(writeUnderWay != nil, "a write ends once")
         writeUnderWay = nil
         running.endWrite()
-        backlogs.writingSince = nil
         if let error {
             guard case .diskFull = error else { throw .log(error) }
             return postpone(write)
@@ -229,7 +227,6 @@ extension Consensus {
         guard backlog.snapshot != nil || sole != nil || log.hasGarbage else { return nil }
         writeUnderWay = .upkeep(ticks: 0)
         running.beginWrite()
-        backlogs.writingSince = monotonic
         return backlog.snapshot.map { .record($0, keeping: ReplicaLimits.snapshotsOnRecord) }
             ?? sole.map { .record($0, keeping: 1) } ?? .collectGarbage
     }
@@ -245,7 +242,6 @@ extension Consensus {
         precondition(writeUnderWay != nil, "upkeep ends once")
         writeUnderWay = nil
         running.endWrite()
-        backlogs.writingSince = nil
         if let error {
             guard case .diskFull = error else { throw .log(error) }
             backlog.pausesUpkeep = true

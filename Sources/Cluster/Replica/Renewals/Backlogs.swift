@@ -4,85 +4,100 @@ import LogCommands
 import Raft
 import RaftStore
 
-/// Since when work has waited that the clients' renewals wait behind.
+/// Since when work has waited that the renewals of this node's clients wait behind.
 struct Backlogs {
     /// When the event loop that is furthest behind should have run; nil if none serves clients.
     var loopsDueAt: MonotonicTime?
-    /// When the present write to the log began.
-    var writingSince: MonotonicTime?
     /// The last entry that was given to the applier.
     var ordered = LogIndex.zero
     /// The applied index while later entries wait, and the first tick that saw it.
     private(set) var applying: (applied: LogIndex, since: MonotonicTime)?
-    /// The last tick at which this node was not behind the cluster.
-    var currentAt: MonotonicTime?
-    private(set) var delaysExpiries = false
+    var clients = OwnClients()
+    /// The last `ReplicaNotice.expiriesDelayed`.
+    var publishedHolders: [ExpiryHolder] = []
 
-    mutating func follow(applied: LogIndex, due: LogIndex, now: MonotonicTime) {
-        guard applied < due else { return applying = nil }
+    mutating func follow(applied: LogIndex, now: MonotonicTime) {
+        guard applied < ordered else { return applying = nil }
         if applying?.applied != applied { applying = (applied, now) }
-    }
-
-    /// Expiries count as delayed once half of the recent time is excused, and until none of it is.
-    /// Many short stalls can add up to that, although none is long enough to be logged by itself.
-    /// - Returns: whether `delaysExpiries` has changed.
-    mutating func follow(_ clock: ListeningClock, now: MonotonicTime) -> Bool {
-        let window = ReplicaLimits.expiryDelayWindowMilliseconds
-        let excused = clock.excused(since: now - window, until: now)
-        let delays = delaysExpiries ? excused > 0 : excused * 2 >= window
-        return exchange(&delaysExpiries, with: delays) != delays
     }
 }
 
-/// Tells the leader's `ListeningClock` when any member does not hear its clients. The leader cannot
-/// know where a client's next renewal waits, so a busy member holds up the end of all leases.
+/// Tells the leader's `LeaseExcuses` when a member does not hear its clients, and whose they are.
 extension Consensus {
     /// Call it at each tick.
     mutating func watchBacklogs(_ effects: inout [ConsensusEffect]) {
-        let isLeader = leadership?.role == .leader
-        let applied = node.status().applied
-        let due = isLeader ? node.commit : backlogs.ordered
-        backlogs.follow(applied: applied, due: due, now: monotonic)
-        if lagMonitor.lag == nil, leadership?.leader != nil { backlogs.currentAt = monotonic }
-        tasks.listening.advance(to: monotonic, every: ReplicaLimits.listeningMilliseconds)
-        if isLeader || backlogs.delaysExpiries, backlogs.follow(tasks.listening, now: monotonic) {
-            effects.append(.notice(.expiriesDelayed(backlogs.delaysExpiries)))
+        backlogs.follow(applied: node.status().applied, now: monotonic)
+        tasks.excuses.advance(to: monotonic, at: node.id)
+        let since = busySince
+        for news in backlogs.clients.tick(isBusy: since != nil, now: monotonic) {
+            guard let leader = reachableLeader else { break }
+            if leader == node.id {
+                hearClients(in: ForwardedRequests(news: news), of: leader)
+            } else if knowsLeaseNews(leader) {
+                effects.append(.forward(to: leader, ForwardedRequests(news: news)))
+            }
         }
-        guard isLeader else { return }
-        if let since = busySince { tasks.listening.excuse(since: since) }
+        if leadership?.role == .leader { excuseBusyMembers(ownSince: since) }
+        let holders = tasks.excuses.holders
+        if exchange(&backlogs.publishedHolders, with: holders) != holders {
+            effects.append(.notice(.expiriesDelayed(by: holders)))
+        }
+    }
+
+    /// Takes the renewals and the news of a member's clients. Call it on the leader only.
+    mutating func hearClients(in requests: ForwardedRequests, of member: NodeID) {
+        renewAsLeader(requests.heartbeats, through: member)
+        guard !requests.news.isEmpty else { return }
+        tasks.update(requests.news, of: member, now: monotonic, wall: wall, uptime: running.uptime)
+    }
+
+    private mutating func excuseBusyMembers(ownSince: MonotonicTime?) {
+        if let ownSince {
+            tasks.excuses.excuse(node.id, since: ownSince, hasUnclaimed: isOnlyMember)
+        }
         // A follower notices its backlog up to twice the grace after it has begun.
-        if healthExchange.isAnyPeerBusy {
-            tasks.listening.excuse(since: monotonic - ListeningClock.graceMilliseconds * 2)
+        let noticed = monotonic - ListeningClock.graceMilliseconds * 2
+        for peer in healthExchange.busyPeers {
+            tasks.excuses.excuse(peer, since: noticed, hasUnclaimed: !knowsLeaseNews(peer))
+        }
+        // Only the applier tells of the registrations at a member that sends no news.
+        guard let since = late(backlogs.applying?.since) else { return }
+        for peer in levelControl.peers.keys.sorted() where !knowsLeaseNews(peer) {
+            tasks.excuses.excuse(peer, since: since, hasUnclaimed: true)
         }
     }
 
-    /// Since when this node has been too busy to hear its clients; nil if it is not.
+    /// Since when this node has been too busy to hear its clients; nil if it is not. A slow write
+    /// to the log does not count, because the node goes on reading meanwhile.
     var busySince: MonotonicTime? {
-        let isLeader = leadership?.role == .leader
-        var oldest: MonotonicTime?
-        func include(_ since: MonotonicTime?) {
-            guard let since, ListeningClock.isBusy(since: since, now: monotonic) else { return }
-            oldest = min(since, oldest ?? since)
-        }
-        include(backlogs.loopsDueAt)
-        if isLeader { include(backlogs.writingSince) }
-        if let applying = backlogs.applying, isLeader || hasClients(applied: applying.applied) {
-            include(applying.since)
-        }
-        return oldest
+        let loops = late(backlogs.loopsDueAt)
+        guard let applying = backlogs.applying, let since = late(applying.since),
+            hasClients(applied: applying.applied)
+        else { return loops }
+        return min(since, loops ?? since)
     }
 
-    /// Whether clients may wait for this follower's applier. They have long left a follower that
-    /// stays behind, lacks room or installs a snapshot.
+    private func late(_ since: MonotonicTime?) -> MonotonicTime? {
+        since.flatMap { ListeningClock.isBusy(since: $0, now: monotonic) ? $0 : nil }
+    }
+
+    private var isOnlyMember: Bool { node.status().membership.members.count == 1 }
+
+    /// Whether clients may wait for this node's applier. They have long left a follower that lacks
+    /// room or installs a snapshot.
     private func hasClients(applied: LogIndex) -> Bool {
-        guard let currentAt = backlogs.currentAt, stateDiskError == nil, !corruption.isCorrupt
-        else { return false }
-        return monotonic - currentAt <= ListeningClock.excusedMillisecondsMax
+        if leadership?.role == .leader { return !backlogs.clients.isEmpty || isOnlyMember }
+        return !backlogs.clients.isEmpty && stateDiskError == nil && !corruption.isCorrupt
             && applied >= log.newestManifest?.index ?? .zero
     }
 
     /// Whether the peer can read the reports of busy members and agents.
     func knowsExcuses(_ peer: NodeID) -> Bool {
         levelControl.peers[peer]?.upperBound ?? .one > .eleven
+    }
+
+    /// Whether the peer sends and reads `LeaseNews`.
+    private func knowsLeaseNews(_ peer: NodeID) -> Bool {
+        levelControl.peers[peer]?.upperBound ?? .one > .twelve
     }
 }

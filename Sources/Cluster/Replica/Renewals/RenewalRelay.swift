@@ -76,15 +76,16 @@ struct RenewalRelay {
 extension Consensus {
     /// Passes renewals of this node's clients to the leader, if there is one.
     mutating func renew(_ heartbeats: Heartbeats, _ effects: inout [ConsensusEffect]) {
+        backlogs.clients.renew(heartbeats, now: monotonic)
         guard let leader = leadership?.leader, !heartbeats.isEmpty else { return }
-        guard leader != node.id else { return renewAsLeader(heartbeats) }
+        guard leader != node.id else { return renewAsLeader(heartbeats, through: leader) }
         var known = heartbeats
         if !known.excused.isEmpty, !knowsExcuses(leader) { known.excused = [] }
         effects.append(.forward(to: leader, ForwardedRequests(heartbeats: known)))
     }
 
-    mutating func renewAsLeader(_ heartbeats: Heartbeats) {
-        tasks.renew(heartbeats, now: monotonic)
+    mutating func renewAsLeader(_ heartbeats: Heartbeats, through server: NodeID) {
+        tasks.renew(heartbeats, through: server, now: monotonic)
         if tasks.takeLateRenewal(among: heartbeats) { tasks.readsAwait = tasks.lastProposed }
     }
 

@@ -44,13 +44,19 @@ package struct ForwardedProposal: Hashable, Sendable {
 package struct ForwardedRequests: Sendable {
     package var proposals: [ForwardedProposal]
     package var heartbeats: Heartbeats
+    package var news: LeaseNews
 
     /// Whether the transport should let these overtake proposals that are on their way.
     package var isUrgent: Bool { proposals.isEmpty }
 
-    package init(proposals: [ForwardedProposal] = [], heartbeats: Heartbeats = Heartbeats()) {
+    package init(
+        proposals: [ForwardedProposal] = [],
+        heartbeats: Heartbeats = Heartbeats(),
+        news: LeaseNews = LeaseNews()
+    ) {
         self.proposals = proposals
         self.heartbeats = heartbeats
+        self.news = news
     }
 }
 

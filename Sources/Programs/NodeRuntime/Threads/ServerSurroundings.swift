@@ -185,15 +185,22 @@ final class ServerSurroundings: ReplicaSurroundings {
                 "no room for the log that a member needs after its snapshot; check its link",
                 metadata: ["peer": "\(label(of: follower))"]
             )
-        case .expiriesDelayed(true):
-            logger.warning(
-                "sessions and TTL checks expire late because a server is busy; see roost top"
-            )
-        case .expiriesDelayed(false): logger.notice("sessions and TTL checks expire in time again")
+        case .expiriesDelayed(let holders): expiriesDelayed(by: holders)
         case .quorumFull(true):
             logger.error("too few voters have disk space; refusing writes until space is free")
         case .quorumFull(false): logger.notice("enough voters have disk space again")
         }
+    }
+
+    private func expiriesDelayed(by holders: [ExpiryHolder]) {
+        if holders.isEmpty { return logger.notice("sessions and TTL checks expire in time again") }
+        let names = holders.map { holder in
+            if case .server(let node) = holder { label(of: node) } else { "an agent" }
+        }
+        logger.warning(
+            "some sessions and TTL checks expire late; see roost status",
+            metadata: ["busy": "\(names.joined(separator: ", "))"]
+        )
     }
 
     /// Records on disk that the log has lost acknowledged entries. Without the marker, a restarted

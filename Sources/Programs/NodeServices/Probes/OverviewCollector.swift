@@ -134,6 +134,9 @@ package actor OverviewCollector {
         }
         report.heldClients = await load.heldClients
         report.longWork = await load.longestWork
+        report.expiryHolders = engine.sharedStatus.expiryHolders.compactMap { holder in
+            if case .server(let node) = holder { engine.members[node]?.name } else { "" }
+        }
         return .content(report.json)
     }
 

@@ -25,6 +25,7 @@ package enum Promise: String, CaseIterable, Sendable {
     case indexesSurviveRestores = "Indexes survive restores"
     case fullSessionTimeout = "Full session timeout"
     case busyServersKeepSessions = "Busy servers keep sessions"
+    case deadClientsExpireInTime = "Dead clients expire in time"
     case ephemeralZnodes = "Ephemeral znodes"
     case sessionInvalidation = "Session invalidation"
     case oneLockHolder = "One lock holder"
@@ -73,7 +74,8 @@ package enum Promise: String, CaseIterable, Sendable {
         case .indexesSurviveRestores: RestoreMutant.allCases
         case .fullSessionTimeout: [Mutant.dropsRenewals, Mutant.ignoresTTL, Mutant.expiresReturned]
         case .busyServersKeepSessions:
-            [Mutant.overlooksBusyLoop, Mutant.hidesBusyFollower, Mutant.staysBusy]
+            [Mutant.overlooksBusyLoop, Mutant.hidesBusyFollower, Mutant.claimsNoLeases]
+        case .deadClientsExpireInTime: [Mutant.staysBusy, Mutant.hidesStartedLeases]
         case .ephemeralZnodes: [Mutant.keepsSessions]
         case .sessionInvalidation: [Mutant.releasesInsteadOfDeleting]
         case .oneLockHolder: []

@@ -145,6 +145,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case hidesBusyFollower
     /// A follower always says that it is busy.
     case staysBusy
+    /// A busy follower does not tell a new leader whose clients it has.
+    case claimsNoLeases
+    /// A follower does not tell the leader of the leases that its clients have started.
+    case hidesStartedLeases
     /// Releases the keys of a session whose behaviour is `delete`.
     case releasesInsteadOfDeleting
     /// A lock can be acquired as soon as its session has ended.

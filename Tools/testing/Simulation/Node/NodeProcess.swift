@@ -329,7 +329,7 @@ final class NodeProcess {
     func planApply() {
         guard !isApplyPlanned else { return }
         isApplyPlanned = true
-        let isSlow = run.dice.chance(5)
+        let isSlow = run.dice.chance(run.settings.slowApplyPermille)
         let work = max(0, host.applierBusyUntil - run.now)
         plan(after: work + run.dice.skewed(isSlow ? 1_000...800_000 : 5...300)) { process in
             process.isApplyPlanned = false

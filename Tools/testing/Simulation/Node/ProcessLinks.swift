@@ -14,6 +14,9 @@ struct ProcessLinks: ReplicaPeers {
     }
 
     func send(_ requests: ForwardedRequests, to leader: NodeID) {
+        var requests = requests
+        if run.mutant == .claimsNoLeases { requests.news.claims = [] }
+        if run.mutant == .hidesStartedLeases { requests.news.changes = [] }
         run.network.send(requests, from: node, to: leader, in: run)
     }
 

@@ -18,6 +18,9 @@ final class RenewingClient: LinkOwner {
     private(set) var heartbeatCount = 0
     var isAlive = true
 
+    /// The session's timeout, and the check's TTL.
+    static let timeoutMicroseconds: Int64 = 6_000_000
+
     init(named check: String, at host: Host, in run: SimulationRun) {
         self.run = run
         self.host = host
@@ -69,30 +72,96 @@ final class RenewingClient: LinkOwner {
     }
 }
 
+/// Judges clients that die at a healthy server while another server is ill.
+struct DeadClientChecker {
+    private unowned let run: SimulationRun
+    private let host: Host
+
+    private static let delayMicrosecondsMax: Int64 = 5_000_000
+
+    init(at host: Host, in run: SimulationRun) {
+        self.run = run
+        self.host = host
+    }
+
+    /// The client dies now.
+    func follow(_ client: RenewingClient, ill: Host) {
+        client.isAlive = false
+        let timeout = RenewingClient.timeoutMicroseconds
+        run.plan(at: run.now + timeout / 2) { [unowned run, host] in
+            let (hasSession, checkIndex) = client.standing(at: host)
+            guard !hasSession || checkIndex == nil else { return }
+            run.invariants.fail("a client has no session or check", breaking: .fullSessionTimeout)
+        }
+        run.plan(at: run.now + timeout + Self.delayMicrosecondsMax) { [unowned run, host] in
+            guard client.standing(at: host) != (false, nil) else { return }
+            run.invariants.fail(
+                "a dead client of node \(host.id.rawValue) keeps its session or check while node "
+                    + "\(ill.id.rawValue) is ill",
+                breaking: .deadClientsExpireInTime
+            )
+        }
+    }
+}
+
 extension ScriptedCluster {
-    /// The event loop and the applier of a leader and of a follower compute in turn, each for
-    /// longer than their clients' timeouts.
+    private enum Illness: CaseIterable {
+        case busyLoop, busyApplier, slowDisk
+    }
+
+    /// Longer than a timeout and the delay that is allowed.
+    private static let illnessMicroseconds: Int64 = 13_000_000
+    private static let slowWriteMicroseconds: Int64 = 700_000
+
+    /// A follower and the leader have each illness in turn. At last, the leader changes while a
+    /// follower is busy.
     func keepMembersBusy() {
-        let (leader, follower, viewer) = (run.hosts[0], run.hosts[1], run.hosts[2])
+        let (leader, follower, healthy) = (run.hosts[0], run.hosts[1], run.hosts[2])
         found(under: leader)
         awaitedPromise = .busyServersKeepSessions
         for host in [follower, leader] {
-            outlast(\.loopBusyUntil, at: host, viewer: viewer)
-            outlast(\.applierBusyUntil, at: host, viewer: viewer)
+            for illness in Illness.allCases { outlast(illness, at: host, healthy: healthy) }
+        }
+        keepClients(of: follower, viewer: healthy) {
+            follower.loopBusyUntil = run.now + Self.illnessMicroseconds
+            // An unconfirmed renewal would be repeated, and tell the new leader of its server.
+            pass(seconds: 1)
+            candidate = healthy
+            restart(leader)
+            run.pass(until: follower.loopBusyUntil)
         }
     }
 
-    private func outlast(_ work: ReferenceWritableKeyPath<Host, Int64>, at host: Host, viewer: Host)
-    {
+    /// One client of the healthy server dies as the illness begins. Another one begins its session
+    /// and its check during the illness, and never renews them.
+    private func outlast(_ illness: Illness, at host: Host, healthy: Host) {
+        let checker = DeadClientChecker(at: healthy, in: run)
+        let early = RenewingClient(named: "early-\(run.now)", at: healthy, in: run)
+        keepClients(of: host, viewer: healthy) {
+            let end = run.now + Self.illnessMicroseconds
+            if illness == .busyLoop { host.loopBusyUntil = end }
+            if illness == .busyApplier { host.applierBusyUntil = end }
+            checker.follow(early, ill: host)
+            let late = RenewingClient(named: "late-\(run.now)", at: healthy, in: run)
+            checker.follow(late, ill: host)
+            while illness == .slowDisk, run.now < end, run.invariants.violation == nil {
+                host.stalledUntil = run.now + Self.slowWriteMicroseconds
+                write(at: healthy)
+                run.pass(until: host.stalledUntil + 50_000)
+            }
+            run.pass(until: end)
+        }
+    }
+
+    /// A living client of the node loses nothing by the fault, and a dead one all soon afterwards.
+    private func keepClients(of host: Host, viewer: Host, through fault: () -> Void) {
         let living = RenewingClient(named: "living-\(run.now)", at: host, in: run)
         let dead = RenewingClient(named: "dead-\(run.now)", at: host, in: run)
         wait(for: "heartbeats") { living.heartbeatCount > 1 && dead.heartbeatCount > 1 }
         let before = living.standing(at: viewer)
         dead.isAlive = false
-        host[keyPath: work] = run.now + 9_000_000
-        // An applier is busy only with an entry.
-        write(at: viewer)
-        run.pass(until: host[keyPath: work] + 9_000_000)
+        fault()
+        pass(seconds: 9)
         if living.standing(at: viewer) != before || !before.hasSession || before.checkIndex == nil {
             let text = "a client of busy node \(host.id.rawValue) has lost its session or check"
             run.invariants.fail(text, breaking: .busyServersKeepSessions)
@@ -101,5 +170,6 @@ extension ScriptedCluster {
             let text = "a dead client of node \(host.id.rawValue) keeps its session or check"
             run.invariants.fail(text, breaking: .busyServersKeepSessions)
         }
+        living.isAlive = false
     }
 }

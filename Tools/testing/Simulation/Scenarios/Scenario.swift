@@ -43,6 +43,11 @@ enum Scenario {
         settings.raft.isPreVoteEnabled = self != .staleCandidate
         // Each entry travels alone, so that those of older terms can arrive without the others.
         if self == .entryOfOldTerm { settings.raft.appendBytesMax = 1 }
+        if self == .busyMembers {
+            // Only one server is ill, and a slow write stops a node as late as it stops a server.
+            (settings.slowApplyPermille, settings.reliefPermille) = (0, 1_000)
+            settings.raft.storageStallTicks = 2 * settings.raft.electionTicks
+        }
     }
 
     func play(in run: SimulationRun) {
@@ -84,7 +89,9 @@ extension Mutant {
         case .leadsWhenFull: .fullLeader
         case .raisesTooEarly, .appliesOwnLevel, .comparesAcrossLevels: .lateUpgrade
         case .sendsNewerSnapshots: .oldNodeJoins
-        case .overlooksBusyLoop, .hidesBusyFollower, .staysBusy: .busyMembers
+        case .overlooksBusyLoop, .hidesBusyFollower, .claimsNoLeases, .staysBusy,
+            .hidesStartedLeases:
+            .busyMembers
         default: nil
         }
     }

@@ -29,6 +29,8 @@ struct TrialSettings {
     var faultMicroseconds: Int64
     /// The share of the log's writes during which the relief thread takes Raft's turns.
     var reliefPermille = 800
+    /// The share of the applier's turns that take up to 0.8 s.
+    var slowApplyPermille = 5
     var faults: [FaultKind]
     /// The number of nodes that begin with an older version.
     var outdatedCount = 0
