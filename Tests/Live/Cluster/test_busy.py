@@ -1,4 +1,5 @@
-"""One policy kept an event loop busy for six seconds, and a session expired although its client pinged."""
+"""One policy kept an event loop busy for six seconds, and a session expired although its client pinged.
+Later, one ill server kept the dead clients of all others alive."""
 
 import pytest
 
@@ -9,9 +10,9 @@ pytestmark = pytest.mark.roost_only
 
 
 @pytest.mark.timed
-def test_a_busy_follower_or_agent_costs_its_clients_nothing(tmp_path, tmp_path_factory, monkeypatch):
+def test_a_busy_server_or_agent_keeps_its_own_clients_and_no_others(tmp_path, tmp_path_factory, monkeypatch):
     monkeypatch.setenv("BUSY_SLEEPS", "1")
-    with servers_and_agent(tmp_path, preloaded("busy", tmp_path_factory)) as (cluster, agent):
+    with servers_and_agent(tmp_path, str(preloaded("busy", tmp_path_factory))) as (cluster, agent):
         # An agent's node outlives a silence of 10 s.
-        for place, seconds in {"follower-loop": 5, "leader-applier": 2, "agent-loop": 11}.items():
+        for place, seconds in {"follower-loop": 5, "leader-applier": 13, "agent-loop": 11}.items():
             assert strike(place, cluster, agent, seconds) == [], place

@@ -21,6 +21,9 @@ enum { SELFISH_MILLISECONDS = 1300 };
 // An agent handles a request between its first and its last look at the clock after reading it.
 enum { LOOKS_BEFORE_WORK = 3 };
 
+// The first and the last of a cursor's operations that look a key up.
+enum { MDB_SET = 15, MDB_SET_RANGE = 17 };
+
 static __thread long due_milliseconds, looks_left;
 
 struct value {
@@ -68,6 +71,13 @@ int mdb_get(void *transaction, unsigned table, struct value *key, struct value *
     if (!real) real = dlsym(RTLD_NEXT, "mdb_get");
     compute(meet(key->bytes, key->size, "compute-"));
     return real(transaction, table, key, value);
+}
+
+int mdb_cursor_get(void *cursor, struct value *key, struct value *value, int operation) {
+    static int (*real)(void *, struct value *, struct value *, int);
+    if (!real) real = dlsym(RTLD_NEXT, "mdb_cursor_get");
+    if (operation >= MDB_SET && operation <= MDB_SET_RANGE) compute(meet(key->bytes, key->size, "compute-"));
+    return real(cursor, key, value, operation);
 }
 
 ssize_t read(int file, void *bytes, size_t size) {
