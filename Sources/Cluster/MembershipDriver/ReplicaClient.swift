@@ -103,28 +103,19 @@ package final class ReplicaClient: Sendable {
         do { return try await status() } catch is AdminError { return nil }
     }
 
+    /// The response does not pass the event loop, so a busy leader still lists its members.
     /// - Throws: `AdminError.failed` on timeout, or when the event loops end first.
     func report() async throws -> ReplicaReport {
         try Task.checkCancellation()
-        let loop = self.loop
-        let response = loop.makePromise(of: ReplicaReport.self)
-        // Response and timeout both run on the event loop; the first one completes the promise.
-        let isOpen = NIOLoopBoundBox.makeBoxSendingValue(true, eventLoop: loop)
+        let (responses, response) = AsyncStream.makeStream(of: ReplicaReport.self)
         let deadline = loop.scheduleTask(in: timeout) {}
-        deadline.futureResult.whenComplete { _ in
-            guard isOpen.value else { return }
-            isOpen.value = false
-            response.fail(AdminError.failed("Raft thread timed out"))
-        }
+        deadline.futureResult.whenComplete { _ in response.finish() }
         let input = ReplicaInput.describe { result in
-            loop.execute {
-                guard isOpen.value else { return }
-                isOpen.value = false
-                deadline.cancel()
-                response.succeed(result)
-            }
+            if case .enqueued = response.yield(result) { deadline.cancel() }
         }
         inbox.post(input)
-        return try await response.futureResult.get()
+        for await report in responses { return report }
+        try Task.checkCancellation()
+        throw AdminError.failed("Raft thread timed out")
     }
 }
