@@ -9,14 +9,14 @@ struct DowngradeCommand: ParsableCommand {
         commandName: "downgrade",
         abstract: "Prepare a data directory for an older version.",
         discussion: """
-            For a server that returns to 0.12.0 or older while the cluster's level is held \
-            (--hold-level); newer versions need no preparation. Stop the server, run this, and \
-            start the older one. It checks that the older version can use the directory, finishes \
-            an interrupted checkpoint, and for 0.5.0 writes the log in its format. It deletes the \
-            history of changes, whose deleted values the older version would keep forever.
+            For a server that returns to an older version while the cluster's level is held \
+            (--hold-level). Stop the server, run this, and start the older one. It checks that the \
+            older version can use the directory, writes the state in that version's format, and \
+            for 0.5.0 also the log. For 0.16.0 and older it deletes the history of changes, whose \
+            deleted values the older version could keep forever.
 
             EXAMPLES
-              roost-log downgrade --data-dir /var/lib/roost --to 0.12.0
+              roost-log downgrade --data-dir /var/lib/roost --to 0.24.0
               roost-log downgrade --data-dir /var/lib/roost --to 0.5.0
 
             EXIT CODES
@@ -51,15 +51,15 @@ struct DowngradeCommand: ParsableCommand {
                         + "older one saved"
                 )
             }
-            try StateDirectory.closeIfOpen(directory.statePath, settings: .ofStateMachine)
+            try StateDirectory.closeUnsealed(directory.statePath, settings: .ofStateMachine)
             let entries = try prepare(directory, inspected)
-            try History.delete(in: History.path(in: directory.path))
+            if !to.keepsHistory { try History.delete(in: History.path(in: directory.path)) }
             if place.options.json {
                 output.json { $0.member("entries", entries) }
             } else if to.needsFirstFormat {
                 output.line("wrote \(entries) entries in format 1")
             } else {
-                output.line("version \(to.rawValue) can use the directory as it is")
+                output.line("version \(to.rawValue) can use the directory now")
             }
             return .success
         }

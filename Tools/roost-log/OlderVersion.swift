@@ -19,8 +19,25 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
     case fourteen = "0.14.0"
     case fifteen = "0.15.0"
     case sixteen = "0.16.0"
+    case seventeen = "0.17.0"
+    case eighteen = "0.18.0"
+    case nineteen = "0.19.0"
+    case twenty = "0.20.0"
+    case twentyOne = "0.21.0"
+    case twentyTwo = "0.22.0"
+    case twentyThree = "0.23.0"
+    case twentyFour = "0.24.0"
+
+    /// Versions that differ only in their last number use the same files.
+    init?(argument: String) {
+        let parts = argument.split(separator: ".", omittingEmptySubsequences: false)
+        guard parts.count == 3, UInt(parts[2]) != nil else { return nil }
+        self.init(rawValue: "\(parts[0]).\(parts[1]).0")
+    }
 
     var needsFirstFormat: Bool { self == .five }
+    /// Whether it can go on with this version's history of changes.
+    var keepsHistory: Bool { levelMax >= .eight }
     private var knowsFirstIndex: Bool { self != .five }
     private var entryBytesMax: Int { self == .five ? 2 << 20 : .max }
 
@@ -33,6 +50,11 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
         case .ten: .five
         case .eleven: .six
         case .twelve, .thirteen, .fourteen, .fifteen, .sixteen: .seven
+        case .seventeen: .eight
+        case .eighteen, .nineteen: .nine
+        case .twenty: .ten
+        case .twentyOne, .twentyTwo: .eleven
+        case .twentyThree, .twentyFour: .twelve
         }
     }
 
@@ -43,8 +65,7 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
         case .six: [1...10, 32...45, 48...51, 64...66]
         case .seven, .eight: [1...10, 32...45, 48...57, 64...67]
         case .nine, .ten: [1...12, 32...45, 48...57, 64...68, 70...71, 80...83]
-        case .eleven, .twelve, .thirteen, .fourteen, .fifteen, .sixteen:
-            [1...12, 32...45, 48...57, 64...71, 80...83]
+        default: [1...12, 32...45, 48...57, 64...71, 80...83]
         }
     }
 

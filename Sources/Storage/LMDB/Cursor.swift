@@ -9,20 +9,62 @@ struct CursorPosition: ~Copyable {
     var key: MDB_val
     var value: MDB_val
     var isPlaced = false
+    private let ownsHandle: Bool
+    /// The salt of the seals that moves verify; 0 if they show the rows as they are stored.
+    let salt: UInt32
+    /// The `RowSeal.tag` that the next row must have; nil before the first move.
+    var nextTag: UInt32?
+    /// See `Reader.cursor`.
+    var valuedKeyBytesMin = 0
 
-    init(_ transaction: OpaquePointer, _ table: Table) throws(LMDBError) {
+    init(_ transaction: OpaquePointer, _ table: Table, isSealed: Bool = false) throws(LMDBError) {
+        unsafe handle = try Self.open(transaction, table)
+        unsafe key = MDB_val()
+        unsafe value = MDB_val()
+        (ownsHandle, salt) = (true, isSealed ? table.salt : 0)
+    }
+
+    /// Keeps the cursor of a read transaction in `memory`, which spares an allocation.
+    @inline(__always)
+    init(
+        _ transaction: OpaquePointer,
+        _ table: Table,
+        sealedIn memory: UnsafeMutableRawBufferPointer
+    ) throws(LMDBError) {
+        let placed = unsafe CursorPath.makeCursor(in: memory, transaction, table)
+        if let placed = unsafe placed {
+            unsafe handle = placed
+        } else {
+            unsafe handle = try Self.open(transaction, table)
+        }
+        unsafe key = MDB_val()
+        unsafe value = MDB_val()
+        (ownsHandle, salt) = (unsafe placed == nil, table.salt)
+    }
+
+    private static func open(_ transaction: OpaquePointer, _ table: Table) throws(LMDBError)
+        -> OpaquePointer
+    {
         var opened: OpaquePointer?
         try check(unsafe mdb_cursor_open(transaction, table.handle, &opened), .cursor)
         guard let handle = unsafe opened else { throw .other(.cursor, code: 0) }
-        unsafe self.handle = handle
-        unsafe key = MDB_val()
-        unsafe value = MDB_val()
+        return unsafe handle
     }
 
     deinit {
-        unsafe mdb_cursor_close(handle)
+        if ownsHandle { unsafe mdb_cursor_close(handle) }
     }
 
+    @inline(__always)
+    mutating func moveToNext() throws(LMDBError) -> Bool {
+        salt == 0 ? try move(MDB_NEXT) : try moveToNextSealed()
+    }
+
+    mutating func moveToLast() throws(LMDBError) -> Bool {
+        salt == 0 ? try move(MDB_LAST) : try moveToLastSealed()
+    }
+
+    /// Moves without looking at seals.
     mutating func move(_ operation: MDB_cursor_op) throws(LMDBError) -> Bool {
         let code = unsafe mdb_cursor_get(handle, &key, &value, operation)
         isPlaced = code == 0
@@ -32,6 +74,7 @@ struct CursorPosition: ~Copyable {
     }
 
     mutating func seek(atOrAfter target: RawSpan) throws(LMDBError) -> Bool {
+        guard salt == 0 else { return try seekSealed(target, isExact: false) }
         // LMDB rejects empty keys; an empty key sorts before all others.
         guard target.byteCount > 0 else { return try move(MDB_FIRST) }
         return try seek(target, by: MDB_SET_RANGE)
@@ -50,7 +93,22 @@ struct CursorPosition: ~Copyable {
         throw LMDBError(code, .cursor)
     }
 
-    /// Stores a record and moves to it. Only a `TableWriter` may call this.
+    /// Like `put`, and returns where the caller must write the value.
+    mutating func put(_ key: RawSpan, reserving byteCount: Int, flags: Int32) throws(LMDBError)
+        -> UnsafeMutableRawPointer
+    {
+        errno = 0
+        var place = unsafe MDB_val(mv_size: byteCount, mv_data: nil)
+        let code = unsafe key.withUnsafeBytes { keyBytes in
+            var rawKey = unsafe MDB_val(keyBytes)
+            return unsafe mdb_cursor_put(handle, &rawKey, &place, UInt32(flags | MDB_RESERVE))
+        }
+        isPlaced = false
+        try checkWrite(code, .put)
+        return unsafe place.mv_data
+    }
+
+    /// Stores a record and moves to it. Only the writers of tables may call this.
     mutating func put(_ key: RawSpan, _ value: RawSpan, flags: Int32) throws(LMDBError) {
         errno = 0
         let code = unsafe key.withUnsafeBytes { keyBytes in
@@ -83,12 +141,11 @@ public struct Cursor: ~Copyable, ~Escapable {
 
     @_lifetime(borrow owner)
     init<Owner>(
-        _ transaction: OpaquePointer,
-        _ table: Table,
+        _ position: consuming CursorPosition,
         _ overlay: OverlayCursor?,
         of owner: borrowing Owner
-    ) throws(LMDBError) {
-        position = try unsafe CursorPosition(transaction, table)
+    ) {
+        self.position = position
         self.overlay = overlay
     }
 
@@ -140,7 +197,7 @@ public struct Cursor: ~Copyable, ~Escapable {
     @_lifetime(self: copy self)
     public mutating func moveToNext() throws(LMDBError) -> Bool {
         if let isPlaced = try overlay?.moveToNext(&position) { return isPlaced }
-        return try position.move(MDB_NEXT)
+        return try position.moveToNext()
     }
 
     /// Moves to the first record whose key is `key` or above.

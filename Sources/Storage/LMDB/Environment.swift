@@ -58,6 +58,8 @@ public final class Environment: @unchecked Sendable {
     /// One journal for each copy that is under way.
     let journals = Mutex<[RowJournal]>([])
     let tally = Mutex<RowTally?>(nil)
+    let hasSeals: Atomic<Bool>
+    let damageEnding = Mutex<(@Sendable () -> Never)?>(nil)
 
     private static let openAttemptsMax = 200
     private static let openPauseMicroseconds: UInt32 = 5_000
@@ -71,9 +73,12 @@ public final class Environment: @unchecked Sendable {
         lockFile = unsafe LockFile(of: opened, at: path, options)
         (overlay, file, isReadOnly, commitCount) = (nil, nil, options.isReadOnly, CommitCount())
         openedTables = Mutex([])
+        hasSeals = Atomic(false)
         var raw = MDB_stat()
         try check(unsafe mdb_env_stat(opened, &raw), .statistics)
         pageBytes = Int(raw.ms_psize)
+        // A cursor that finds damage has only LMDB's handle.
+        unsafe mdb_env_set_userctx(opened, Unmanaged.passUnretained(self).toOpaque())
     }
 
     /// - Parameter tables: all tables that the new environment exposes.
@@ -84,6 +89,7 @@ public final class Environment: @unchecked Sendable {
         self.overlay = overlay
         self.file = file
         openedTables = Mutex(tables)
+        hasSeals = Atomic(file.isSealed)
     }
 
     private static func open(
@@ -186,27 +192,38 @@ public final class Environment: @unchecked Sendable {
                 return found.table
             }
         }
-        guard create else {
-            let transaction = try ReadTransaction(self)
-            var tables: [Table] = []
-            for name in names {
-                tables.append(try unsafe openTable(name, in: transaction.handle, flags: 0))
-            }
-            // Table handles stay valid only after a commit.
-            try transaction.finishKeepingTables()
-            remember(tables, names: names)
-            return tables
+        switch FileLayout(of: try storedTables()) {
+        case .sealed: hasSeals.store(true, ordering: .relaxed)
+        case .mixed: throw .conversionUnfinished
+        case .empty, .plain: break
         }
-        let transaction = try WriteTransaction(self)
-        var tables: [Table] = []
-        for name in names {
-            tables.append(
-                try unsafe openTable(name, in: transaction.handle, flags: UInt32(MDB_CREATE))
-            )
-        }
-        try transaction.commit()
+        let tables = try open(names.map { StoredTable($0, isSealed: isSealed) }, create: create)
         remember(tables, names: names)
         return tables
+    }
+
+    func open(_ tables: [StoredTable], create: Bool) throws(LMDBError) -> [Table] {
+        func open(in transaction: OpaquePointer, flags: Int32) throws(LMDBError) -> [Table] {
+            var opened: [Table] = []
+            for stored in tables {
+                let name = stored.storedName
+                var table = try unsafe openTable(name, in: transaction, flags: UInt32(flags))
+                if stored.holdsRows { table.salt = RowSeal.salt(ofTable: stored.name) }
+                opened.append(table)
+            }
+            return opened
+        }
+        guard create else {
+            let transaction = try ReadTransaction(self)
+            let opened = try unsafe open(in: transaction.handle, flags: 0)
+            // Table handles stay valid only after a commit.
+            try transaction.finishKeepingTables()
+            return opened
+        }
+        let transaction = try WriteTransaction(self)
+        let opened = try unsafe open(in: transaction.handle, flags: MDB_CREATE)
+        try transaction.commit()
+        return opened
     }
 
     private func remember(_ tables: [Table], names: [String?]) {
@@ -217,8 +234,8 @@ public final class Environment: @unchecked Sendable {
         }
     }
 
-    /// The names of all tables in the file: the main table has a row for each.
-    func tableNames() throws(LMDBError) -> [String] {
+    /// All tables in the file: the main table has a row for each.
+    func storedTables() throws(LMDBError) -> [StoredTable] {
         let transaction = try ReadTransaction(self)
         var cursor = try transaction.cursor(in: Table(handle: 1))
         var names: [String] = []
@@ -227,7 +244,7 @@ public final class Environment: @unchecked Sendable {
             names.append(String(decoding: cursor.key.copiedBytes(), as: UTF8.self))
             isPlaced = try cursor.moveToNext()
         }
-        return names
+        return names.map(StoredTable.init(storedName:))
     }
 
     /// The unnamed table. An environment uses either this table or named ones.

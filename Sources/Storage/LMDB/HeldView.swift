@@ -22,6 +22,9 @@ package final class HeldView: Sendable {
         _ body: (Reader) throws(Failure) -> Result
     ) throws(Failure) -> Result {
         defer { withExtendedLifetime(self) {} }
-        return try body(unsafe Reader(transaction.handle, layers: transaction.layers, of: self))
+        let (layers, isSealed) = (transaction.layers, transaction.environment.isSealed)
+        return try body(
+            unsafe Reader(transaction.handle, layers: layers, isSealed: isSealed, of: self)
+        )
     }
 }

@@ -17,6 +17,7 @@
 // usable on a full disk; `LibraryVersion` tells whether Roost knows the loaded library,
 // and `LibraryTrial` whether an unknown one behaves alike;
 // `LMDBError` is the error. `Splits/` changes a file's rows so that no split of a page fails.
+// `Seals/` stores a checksum with each row of a state, and verifies it at each read.
 // `Buffer/` keeps an environment's commits in memory above its file, behind the same transactions
 // and cursors; `Checkpoints/` moves them into the file, and keeps the sums of its rows.
 // `RowTally` keeps the sum of the rows of a file without a buffer.
@@ -27,6 +28,8 @@
 
 public struct Table: Hashable, Sendable {
     let handle: UInt32
+    /// What the table's seals are salted with in a sealed file; 0 if it never has any.
+    var salt: UInt32 = 0
 }
 
 package struct NamedTable: Hashable, Sendable {

@@ -39,6 +39,8 @@ public enum LMDBError: Error, Hashable, Sendable {
     case tablesFull(name: String)
     /// A copy would lack tables that this process has not opened.
     case tablesUnopened
+    /// A `SealConversion` was interrupted.
+    case conversionUnfinished
     /// All reader slots are in use.
     case readersFull(Operation)
     /// A reader in another container has the same process ID, and holds LMDB's lock for that ID.
@@ -104,6 +106,8 @@ extension LMDBError: CustomStringConvertible {
         case .tableMissing(let name): "LMDB: table \"\(name)\" is missing"
         case .tablesFull(let name): "LMDB: no handle left for table \"\(name)\""
         case .tablesUnopened: "LMDB copy: the file has tables that this version does not know"
+        case .conversionUnfinished:
+            "the conversion of its format was interrupted; start the server, which finishes it"
         case .readersFull(let operation): "LMDB \(operation): no free reader slot"
         case .sameProcessID:
             "LMDB begin: a process with the same ID, in another container, reads it"

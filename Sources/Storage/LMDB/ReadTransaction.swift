@@ -106,7 +106,7 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
             if try unsafe isWhole(handle, environment, commitCountBefore: commitCount) { break }
         }
         guard case .runs(let table, let options) = environment.overlay else { return nil }
-        let file = unsafe Reader(handle, layers: Layers(), of: environment)
+        let file = unsafe Reader(handle, layers: Layers(), isSealed: false, of: environment)
         return try table.version(file, id: UInt64(unsafe mdb_txn_id(handle)), options: options)
     }
 
@@ -148,7 +148,7 @@ extension ReadTransaction {
         @_lifetime(borrow self)
         get {
             precondition(isActive, "read through a transaction that was reset")
-            return unsafe Reader(handle, layers: layers, of: self)
+            return unsafe Reader(handle, layers: layers, isSealed: environment.isSealed, of: self)
         }
     }
 

@@ -11,12 +11,18 @@ internal import CLMDB
 public struct Reader: ~Escapable {
     let transaction: OpaquePointer
     let layers: Layers
+    private let isSealed: Bool
 
     @_lifetime(borrow owner)
-    init<Owner: ~Copyable>(_ transaction: OpaquePointer, layers: Layers, of owner: borrowing Owner)
-    {
+    init<Owner: ~Copyable>(
+        _ transaction: OpaquePointer,
+        layers: Layers,
+        isSealed: Bool,
+        of owner: borrowing Owner
+    ) {
         unsafe self.transaction = transaction
         self.layers = layers
+        self.isSealed = isSealed
     }
 
     /// The value of `key`, in place; nil if there is none.
@@ -25,6 +31,10 @@ public struct Reader: ~Escapable {
         if layers.concern(table), key.byteCount > 0 {
             if let row = layers.find(key, in: table) { return row.value }
             if layers.hideFile(in: table) { return nil }
+        }
+        if isSealed, table.salt != 0 {
+            guard let value = try unsafe getSealed(key, in: table) else { return nil }
+            return unsafe _overrideLifetime(value.span, copying: self)
         }
         var value = unsafe MDB_val()
         let code = unsafe key.withUnsafeBytes { bytes in
@@ -60,22 +70,28 @@ public struct Reader: ~Escapable {
     }
 
     /// Returns a cursor that is not on a record yet.
-    /// - Parameter prefixBytes: the caller wants only keys that share this many leading bytes with
-    ///   the key that it seeks. The cursor may stop after those, instead of passing deleted rows.
+    /// - Parameters:
+    ///   - prefixBytes: the caller wants only keys that share this many leading bytes with the key
+    ///     that it seeks. The cursor may stop after those, instead of passing deleted rows.
+    ///   - valuedKeyBytesMin: of a row with a shorter key, the caller uses only the key and the
+    ///     value's length. The value's bytes are not verified then.
     @_lifetime(copy self)
-    public func cursor(in table: Table, prefixBytes: Int = 0) throws(LMDBError) -> Cursor {
+    public func cursor(
+        in table: Table,
+        prefixBytes: Int = 0,
+        valuedKeyBytesMin: Int = 0
+    ) throws(LMDBError) -> Cursor {
+        var position = try unsafe CursorPosition(transaction, table, isSealed: isSealed)
+        position.valuedKeyBytesMin = valuedKeyBytesMin
         let overlay =
             layers.concern(table) ? OverlayCursor(layers, table, prefixBytes: prefixBytes) : nil
-        return try unsafe _overrideLifetime(
-            Cursor(transaction, table, overlay, of: ()),
-            copying: self
-        )
+        return unsafe _overrideLifetime(Cursor(position, overlay, of: ()), copying: self)
     }
 
     /// An upper bound of the table's keys; empty if it has none. Without an overlay, the last key.
     public func highestKey(in table: Table) throws(LMDBError) -> [UInt8] {
-        var position = try unsafe CursorPosition(transaction, table)
-        var highest = try position.move(MDB_LAST) ? unsafe position.key.span.copiedBytes() : []
+        var position = try unsafe CursorPosition(transaction, table, isSealed: isSealed)
+        var highest = try position.moveToLast() ? unsafe position.key.span.copiedBytes() : []
         for layer in [layers.active, layers.frozen] {
             guard let last = layer.root(of: table)?.last else { continue }
             if last.order(against: highest.rawSpan) > 0 { highest = last.key.copiedBytes() }

@@ -59,6 +59,13 @@ extension Environment {
 }
 
 extension Reader {
+    /// Whether a copy of the table should fill its pages. Otherwise LMDB leaves room for one row in
+    /// each: small rows can then grow by a few bytes, without a split of every page.
+    package func hasLargeRows(in table: Table) throws(LMDBError) -> Bool {
+        let size = try statistics(of: table)
+        return size.entries < 6 * size.leafPages
+    }
+
     /// The table's statistics in the file. Rows in an overlay are not counted.
     public func statistics(of table: Table) throws(LMDBError) -> TableStatistics {
         var raw = MDB_stat()

@@ -101,6 +101,7 @@ public struct WriteTransaction: ~Copyable {
         precondition(buffered == nil, "a buffer has no pages to fill")
         try note(key, in: table)
         tally(adding: key, value)
+        if isSealed(table) { return try write(key, value, in: table, append: fillsPages) }
         try putAtEnd(key, value, in: table, append: fillsPages)
     }
 
@@ -110,10 +111,18 @@ public struct WriteTransaction: ~Copyable {
     {
         if !append { try tally(removing: key, in: table) }
         tally(adding: key, value)
-        if append { return try putAtEnd(key, value, in: table, append: true) }
-        var writer = try writer(of: table)
-        _ = try writer.seek(atOrAfter: key)
-        try writer.put(key, value)
+        if append, !isSealed(table) { return try putAtEnd(key, value, in: table, append: true) }
+        try write(key, value, in: table, append: append)
+    }
+
+    private func isSealed(_ table: Table) -> Bool { environment.isSealed && table.salt != 0 }
+
+    private func write(_ key: RawSpan, _ value: RawSpan, in table: Table, append: Bool)
+        throws(LMDBError)
+    {
+        var writer = try writer(of: table, isSealed: environment.isSealed)
+        try writer.seek(key)
+        try writer.put(key, value, append: append)
     }
 
     /// No split fails at the end of a table, so this needs no `TableWriter`.
@@ -142,10 +151,11 @@ public struct WriteTransaction: ~Copyable {
         fill: (inout MutableRawSpan) -> Void
     ) throws(LMDBError) {
         precondition(buffered == nil, "a buffer has no pages to write into")
+        precondition(!isSealed(table), "a seal is computed before its value is stored")
         try note(key, in: table)
         if !append {
             try tally(removing: key, in: table)
-            var writer = try writer(of: table)
+            var writer = try unsafe TableWriter(handle, table, pageBytes: environment.pageBytes)
             _ = try writer.seek(atOrAfter: key)
             try writer.makeRoom(for: key, valueBytes: byteCount)
         }
@@ -195,15 +205,14 @@ public struct WriteTransaction: ~Copyable {
     private func deleteInFile(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
         guard key.byteCount > 0 else { throw .badKeySize(bytes: 0) }
         try tally(removing: key, in: table)
-        var writer = try writer(of: table)
-        guard try writer.seek(atOrAfter: key), unsafe key.hasSameBytes(as: writer.position.key.span)
-        else { return false }
+        var writer = try writer(of: table, isSealed: environment.isSealed)
+        try writer.seek(key)
         try writer.delete(key)
-        return true
+        return writer.isOnRow
     }
 
-    func writer(of table: Table) throws(LMDBError) -> TableWriter {
-        try unsafe TableWriter(handle, table, pageBytes: environment.pageBytes)
+    func writer(of table: Table, isSealed: Bool) throws(LMDBError) -> RowWriter {
+        try unsafe RowWriter(handle, table, isSealed: isSealed, pageBytes: environment.pageBytes)
     }
 
     /// Removes every record of `table`; the table stays.
@@ -286,7 +295,10 @@ extension WriteTransaction {
 
     public var reader: Reader {
         @_lifetime(borrow self)
-        get { unsafe Reader(handle, layers: buffered?.layers ?? Layers(), of: self) }
+        get {
+            let layers = buffered?.layers ?? Layers()
+            return unsafe Reader(handle, layers: layers, isSealed: environment.isSealed, of: self)
+        }
     }
 
     /// The value of `key`, in place; nil if there is none.

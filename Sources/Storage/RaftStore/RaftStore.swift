@@ -27,6 +27,7 @@
 // - `Directory/`: the data directory, its lock, the log's markers, space for deletes on a full
 //   disk, and the room that temporary files may take (`GrantedRoom`).
 // - `State/`: `StateDirectory`, the open state; how it is verified (`StateFile`, `StateScan`),
-//   rebuilt (`StateOpening`) and shrunk; `CheckpointPolicy`, when its buffer is written.
+//   rebuilt (`StateOpening`), given its rows' seals (`StateSealing`) and shrunk;
+//   `CheckpointPolicy`, when its buffer is written.
 // - `Snapshots/`: creating, verifying and restoring copies of the state.
 // - `Inspection/`: reading and checking a log offline, for `roost-log`.

@@ -181,10 +181,13 @@ def test_an_older_version_refuses_a_directory_that_has_risen_and_leaves_it_whole
     assert server.start().stop() == 0
     server.release = release
     server.spawn()
-    assert server.process.wait(30) == 2
+    # It cannot use a state with seals, so it does the same after a clean stop.
+    assert server.process.wait(30) in (2, 74)
     too_high = f"the cluster is at level {NEWEST_LEVEL}, and this version applies levels up to {release.level}"
-    assert ("format 2 is newer than this version's" if release.level == 1 else too_high) in server.log()
+    said = {1: "format 2 is newer than this version's", 2: "unknown to this version"}.get(release.level, too_high)
+    assert said in server.log()
     server.release = None
-    tool(server, "verify", "--replay", "--data-dir", server.data)
     server.start()
     assert http_get(f"{server.http}/v1/kv/kept?raw") == (200, b"word")
+    assert server.stop() == 0
+    tool(server, "verify", "--replay", "--data-dir", server.data)

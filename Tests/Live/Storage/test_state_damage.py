@@ -42,6 +42,19 @@ def start(server):
     return server.start().log()[mark:]
 
 
+def spawn_and_read(server):
+    """A start verifies few rows. The first read of a damaged one, or the scan, restarts the process."""
+    mark = len(server.log())
+    server.spawn()
+
+    def is_repaired():
+        assert stale(server, "marked")[0] in (None, 500) or "state is damaged" in server.log()[mark:]
+        return "state is damaged" in server.log()[mark:]
+    eventually(is_repaired, 60, "it finds the damage")
+    server.wait_until_serving()
+    return server.log()[mark:]
+
+
 def stop(server):
     assert server.stop() == 0, server.log()[-2000:]
     return server
@@ -81,18 +94,18 @@ def truncate(server):
 def test_a_damaged_state_is_put_aside_and_rebuilt(launch, damage):
     server = stop(write(launch()))
     damage(server)
-    damaged = state_file(server).read_bytes()
-    said = start(server)
-    assert "state is damaged" in said and "rebuilding the state from the log" in said, said
+    damaged = state_file(server).stat().st_ino
+    said = spawn_and_read(server)
+    assert "rebuilding the state from the log" in said, said
     assert read(server) == VALUES
-    assert (server.data / "state.damaged").read_bytes() == damaged
+    assert (server.data / "state.damaged").stat().st_ino == damaged
     roost_log(stop(server), "verify")
 
 
 def test_an_idle_server_finds_damage_and_heals_without_a_supervisor(launch):
     server = stop(write(launch())).start()
     change_value(server)
-    # The first pass of the scan begins 10 s after the start.
+    # The scan pauses for 10 s between two passes.
     eventually(lambda: "restarting to verify and rebuild the state" in server.log(), 30, "the scan finds it")
     eventually(lambda: "state is damaged" in server.log().rpartition("restarting to verify")[2], 30, "it starts again")
     server.wait_until_serving()
@@ -115,11 +128,13 @@ def test_the_only_state_serves_if_it_is_intact_and_is_left_alone_if_not(launch, 
 
     remove_snapshots(stop(server))
     change_value(server)
+    server.spawn()
+    assert server.process.wait(60) > 0
 
     def state_prints():
         return {path: facts for path, facts in fingerprint(server).items() if path.parent.name == "state"}
     before = state_prints(), lines(server, "status")[0]["lastIndex"]
-    for refusals in (1, 2):
+    for refusals in (2, 3):
         server.spawn()
         assert server.process.wait(60) > 0
         assert server.log().count("nothing was changed") == refusals, server.log()[-2000:]
@@ -138,7 +153,7 @@ def test_a_start_replaces_lost_snapshots(launch):
     eventually(lambda: "created snapshot" in server.log()[mark:], 60, "a new snapshot")
     assert "the newest snapshot is missing" in server.log()[mark:]
     change_value(stop(server))
-    assert "rebuilding the state from snapshot" in start(server)
+    assert "rebuilding the state from snapshot" in spawn_and_read(server)
     assert read(server) == VALUES
 
 
@@ -322,6 +337,7 @@ def test_a_server_goes_back_to_0_12_and_returns(release, tmp_path, request):
         return write(server, expected)
 
     stop(run(None, "state is new"))
+    roost_log(server, "downgrade", "--to", "0.12.0")
     stop(run(release, "state closed cleanly"))
     run(None, "state closed cleanly").kill()
     roost_log(server, "downgrade", "--to", "0.12.0")

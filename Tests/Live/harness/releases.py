@@ -121,10 +121,8 @@ def tool(server, *words, code=0):
 
 def downgrade(node, release):
     """Of a stopped node, whose next start is with that release."""
-    if release.level < 8:  # later releases read the directory as it is
-        version = {1: "0.5.0", 2: "0.6.0", 3: "0.7.0", 4: "0.9.0", 5: "0.10.0", 6: "0.11.0",
-                   7: "0.12.0"}[release.level]
-        tool(node, "downgrade", "--data-dir", node.data, "--to", version)
+    node.release = None
+    tool(node, "downgrade", "--data-dir", node.data, "--to", ".".join(map(str, release.version)))
     node.release = release
 
 

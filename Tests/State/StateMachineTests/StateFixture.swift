@@ -36,6 +36,7 @@ final class StateFixture {
         options.tablesMax = StateTables.count + 1
         options.isUnsynced = true
         let file = try Environment(path: directory, options: options)
+        if isBuffered { try file.sealIfEmpty() }
         checkpointer = isBuffered ? try Checkpointer(file, tables: StateTables.names) : nil
         environment = checkpointer?.environment ?? file
         tables = try StateTables.open(environment)

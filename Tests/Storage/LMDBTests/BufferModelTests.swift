@@ -47,6 +47,7 @@ private final class BufferTrial {
     private let keyCount: Int
     /// Whether each layer continues in files after its first chunk.
     private let overflows: Bool
+    private let isSealed: Bool
     private var opened: Checkpointer?
     private var tables: [Table] = []
     private var rows: Rows = [[:], [:]]
@@ -59,6 +60,7 @@ private final class BufferTrial {
         // The most make trees of three levels.
         keyCount = [12, 150, 1_500][Int(seed % 3)]
         overflows = seed % 2 == 0
+        isSealed = seed % 7 != 0
         try open()
     }
 
@@ -69,6 +71,7 @@ private final class BufferTrial {
 
     private func open() throws {
         let file = try openedEnvironment(directory, mapBytes: 1 << 30)
+        if isSealed { try file.sealIfEmpty() }
         var options = BufferOptions()
         if overflows {
             options.memoryBytes = 0

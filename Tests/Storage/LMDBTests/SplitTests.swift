@@ -15,6 +15,12 @@ import Testing
         for _ in 0..<24 { try trial.fillAndThinOut() }
     }
 
+    @Test(arguments: machinePageBytes)
+    func `such rows keep their chain of seals`(pageBytes: Int) throws {
+        let trial = try SplitTrial(machinePageBytes: pageBytes, isMerged: true, isSealed: true)
+        for _ in 0..<12 { try trial.fillAndThinOut() }
+    }
+
     @Test func `a delete may lengthen a key in a lopsided branch`() throws {
         let trial = try SplitTrial(machinePageBytes: 4 << 10, isMerged: true)
         // Each leaf gets two rows, and gives its branch the first one's key.
@@ -92,9 +98,10 @@ private final class SplitTrial {
     private let table: Table
     private var rows: [ByteString: Int] = [:]
 
-    init(machinePageBytes: Int, isMerged: Bool) throws {
+    init(machinePageBytes: Int, isMerged: Bool, isSealed: Bool = false) throws {
         // LMDB's pages have at most 32 KiB.
         file = try directory.makeFile(pageBytes: min(machinePageBytes, 32 << 10))
+        if isSealed { try file.sealIfEmpty() }
         checkpointer = isMerged ? try Checkpointer(file, tables: ["rows"]) : nil
         table = try (checkpointer?.environment ?? file).openTables(["rows"])[0]
     }

@@ -32,14 +32,12 @@ import Testing
     }
 
     private func open(
-        isLarge: Bool = false,
         hasPeers: Bool = false,
         owner: [UInt8] = [1]
     ) throws -> StateDirectory {
         var settings = StateSettings(tables: ["rows"])
         settings.owner = owner
         settings.mapBytes = 64 << 20
-        if isLarge { settings.verifiedBytesMax = 0 }
         let sources = RebuildSources(snapshots: snapshots, log: log, hasPeers: hasPeers)
         return try StateDirectory.open(path, sources: sources, settings: settings)
     }
@@ -83,7 +81,9 @@ import Testing
     }
 
     /// Changes one byte of every copy of the value.
-    private func spoil() throws {
+    /// - Parameter isNoticed: whether a read or the scan has then found that.
+    private func spoil(isNoticed: Bool = true) throws {
+        if isNoticed { try SuspectMarker(directory: path).write() }
         var bytes = try contents()
         for place in bytes.indices where bytes[place] == Self.value[0] {
             if bytes[place...].starts(with: Self.value) { bytes[place + 1] = UInt8(place % 31) }
@@ -119,18 +119,16 @@ import Testing
         #expect(try FileSystem.contents(damaged, bytesMax: 64 << 20) == before)
     }
 
-    @Test(arguments: [false, true], [false, true])
-    func `another cluster's state is refused and left as it is`(isClosed: Bool, isLarge: Bool)
-        throws
-    {
+    @Test(arguments: [false, true])
+    func `another cluster's state is refused and left as it is`(isClosed: Bool) throws {
         _ = try leaveCompacted(isClosed: isClosed)
         // As a tool does, which knows no owner.
-        if isClosed { try open(isLarge: isLarge, owner: []).close() }
+        if isClosed { try open(owner: []).close() }
         let (before, names) = (try contents(), try FileSystem.list(path).sorted())
-        let error = #expect(throws: StoreError.self) { _ = try open(isLarge: isLarge, owner: [2]) }
+        let error = #expect(throws: StoreError.self) { _ = try open(owner: [2]) }
         #expect("\(try #require(error))".contains("of different clusters"))
         #expect(try contents() == before && FileSystem.list(path).sorted() == names)
-        #expect(try rowCount(open(isLarge: isLarge)) == 300)
+        #expect(try rowCount(open()) == 300)
     }
 
     @Test func `a closed file that was exchanged for another is put aside`() throws {
@@ -148,8 +146,8 @@ import Testing
         var options = EnvironmentOptions()
         options.tablesMax = StateSettings.tablesMax
         _ = try Environment(path: path, options: options).openTables([CheckpointRecord.tableName])
-        try spoil()
-        #expect("\(try open().origin)".hasPrefix("state is damaged"))
+        // Without sums, a start would verify all rows.
+        #expect(try !open().isVerified)
     }
 
     @Test func `a damaged state that nothing can rebuild is left as it is`() throws {
@@ -175,18 +173,26 @@ import Testing
         }
     }
 
-    @Test func `the scan finds the damage of a large state, and the next start then does`() throws {
+    @Test
+    func `a read, a merge, a snapshot and the scan find damage, and the next start then does`()
+        throws
+    {
         _ = try leaveCompacted(isClosed: false)
-        try spoil()
+        try spoil(isNoticed: false)
         do {
-            let state = try open(isLarge: true)
+            let state = try open()
             #expect(state.origin == .crash && !state.isVerified)
-            // Overwriting the damaged rows does not hide that they were read.
-            try fill(state, with: [1])
+            #expect(throws: LMDBError.corrupted(.cursor)) { try rowCount(state) }
+            #expect(throws: SnapshotError.self) {
+                try SnapshotCopier(state.environment, to: snapshots.copyPath).advance(
+                    bytesMax: 9_000
+                )
+            }
+            #expect(throws: LMDBError.corrupted(.cursor)) { try fill(state, with: [1]) }
             #expect(throws: StoreError.self) { try scan(state) }
         }
         try SuspectMarker(directory: path).write()
-        #expect("\(try open(isLarge: true).origin)".contains("rebuilding the state from snapshot"))
+        #expect("\(try open().origin)".contains("rebuilding the state from snapshot"))
         #expect(!SuspectMarker(directory: path).exists)
     }
 

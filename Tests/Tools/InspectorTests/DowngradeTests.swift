@@ -1,4 +1,5 @@
 import ArgumentParser
+import LMDB
 import LogCommands
 import Platform
 import Testing
@@ -22,6 +23,18 @@ import Testing
             #expect(try node.print().filter { $0.contains("/wal/") } == before)
             return false
         }
+    }
+
+    @Test(arguments: ["0.17.1", "0.24.0"])
+    func `the state loses its seals`(version: String) throws {
+        try node.fill(ScratchNode.entries(1...20))
+        func isSealed() throws -> Bool {
+            let file = try #require(try InspectedState.stopped(in: node.path)).open()
+            _ = try file.openTables(["keys"], create: false)
+            return file.isSealed
+        }
+        #expect(try isSealed() && downgrades(to: version) && !isSealed())
+        #expect(try node.check().findings.isEmpty)
     }
 
     private func raise(to level: ClusterLevel, at index: UInt64) -> Entry {

@@ -71,6 +71,11 @@ struct FatalExit: Sendable {
         )
     }
 
+    /// Restarts the process from the thread whose read has found damage, before it can answer.
+    fileprivate func endAtDamagedRow(in path: String) -> Never {
+        restart("\(path): damaged: a read has found a wrong checksum", isHopeless: isStateCleared)
+    }
+
     /// Marks the state as suspect and restarts, since only a start can rebuild it. If `isHopeless`,
     /// the process exits instead.
     private func restart(_ text: String, isHopeless: Bool) -> Never {
@@ -80,5 +85,28 @@ struct FatalExit: Sendable {
         HostProcess.finish(milliseconds: DaemonLimits.fatalFlushMilliseconds)
         ServiceProcess.restart()
         _exit(Self.exitCode)
+    }
+}
+
+extension StateSettings {
+    /// These settings for a server, which restarts when a read finds damage.
+    /// - Parameter path: the state's directory.
+    func reportingDamage(in path: String, to logger: Logger) -> StateSettings {
+        var settings = self
+        settings.endAtDamage = { origin in
+            let suspect = SuspectMarker(directory: path)
+            FatalExit(logger: logger, suspect: suspect, isStateCleared: origin == .cleared)
+                .endAtDamagedRow(in: path)
+        }
+        settings.reportUnsealed = { missingBytes in
+            logger.warning(
+                """
+                no space to add checksums to the state's rows, so reads cannot notice new damage; \
+                free that space and restart the server
+                """,
+                metadata: ["state": "\(path)", "missingBytes": "\(missingBytes)"]
+            )
+        }
+        return settings
     }
 }

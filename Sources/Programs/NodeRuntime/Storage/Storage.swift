@@ -67,6 +67,7 @@ package struct Storage {
             snapshots: snapshots,
             statePath: directory.statePath,
             settings: Self.stateSettings(for: log)
+                .reportingDamage(in: directory.statePath, to: logger)
         )
         sources.lastApplied = lastApplied
         sources.reportLeftovers = {

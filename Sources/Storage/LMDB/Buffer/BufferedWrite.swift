@@ -77,7 +77,8 @@ final class BufferedWrite {
 
     private func isBelow(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
         guard !draft.layer.emptied.contains(table) else { return false }
-        let below = unsafe Reader(fileHandle, layers: Layers(frozen: frozen), of: self)
+        let (layers, isSealed) = (Layers(frozen: frozen), file.transaction.environment.isSealed)
+        let below = unsafe Reader(fileHandle, layers: layers, isSealed: isSealed, of: self)
         return try below.get(key, in: table) != nil
     }
 

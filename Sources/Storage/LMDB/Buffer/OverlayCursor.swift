@@ -43,7 +43,7 @@ struct OverlayCursor {
         }
         guard file.isPlaced else { return false }
         let key = unsafe file.key.span
-        _ = try file.move(MDB_NEXT)
+        _ = try file.moveToNext()
         return try settle(from: key, &file)
     }
 
@@ -57,7 +57,7 @@ struct OverlayCursor {
         while let next = firstOfLayers() {
             let order = file.isPlaced ? next.row.order(against: unsafe file.key.span) : -1
             if order > 0 { return true }
-            if order == 0 { _ = try file.move(MDB_NEXT) }
+            if order == 0 { _ = try file.moveToNext() }
             if next.isActive { active.advance() } else { frozen.advance() }
             guard next.row.isDeleted else {
                 row = next.row

@@ -32,7 +32,7 @@ struct CheckpointTable: Sendable {
     /// - Returns: nil if the file has no such table and none is added.
     init?(in file: Environment, creating: [String]?) throws(LMDBError) {
         let added = creating.map { $0 + [CheckpointRecord.tableName] } ?? []
-        let names = Set(try file.tableNames() + added).sorted()
+        let names = Set(try file.storedTables().map(\.name) + added).sorted()
         guard let own = names.firstIndex(of: CheckpointRecord.tableName) else { return nil }
         var opened = zip(names, try file.openTables(names, create: creating != nil)).map {
             NamedTable(name: $0, table: $1)
@@ -48,6 +48,10 @@ struct CheckpointTable: Sendable {
 
     /// Reads the stored record; nil if no checkpoint has written one yet.
     func record(_ reader: Reader) throws(LMDBError) -> CheckpointRecord? {
+        try Self.record(in: table, reader)
+    }
+
+    static func record(in table: Table, _ reader: Reader) throws(LMDBError) -> CheckpointRecord? {
         let key = CheckpointRecord.key
         guard let stored = try reader.get(key.rawSpan, in: table) else { return nil }
         guard let record = CheckpointRecord(stored) else { throw .corrupted(.get) }

@@ -77,6 +77,7 @@ package final class Checkpointer {
         let stored = try table.record(reading.reader)
         record = stored ?? CheckpointRecord()
         if stored == nil { record.sums = sums }
+        record.sums.isSealed = file.isSealed
         let frozen = try table.load(record.pieces, reading.reader, options: options)
         self.file = file
         self.table = table

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import CLMDB
 
 /// A checkpoint's position in the rows of a layer, which it visits table by table. It is a value,
 /// so a step whose commit fails is repeated from the copy that was kept.
@@ -194,7 +193,7 @@ struct LayerWalk {
 
 /// Writes ascending rows to one table of a file. It must end before its transaction does.
 private struct TableMerge: ~Copyable {
-    private var writer: TableWriter
+    private var writer: RowWriter
     private let pageBytes: Int
     private let map: Range<Int>
     private var lastPage: Int?
@@ -202,7 +201,7 @@ private struct TableMerge: ~Copyable {
 
     init(_ table: Table, of writing: borrowing WriteTransaction, map: Range<Int>) throws(LMDBError)
     {
-        writer = try writing.writer(of: table)
+        writer = try writing.writer(of: table, isSealed: writing.environment.isSealed)
         pageBytes = writing.environment.pageBytes
         self.map = map
     }
@@ -210,34 +209,30 @@ private struct TableMerge: ~Copyable {
     /// - Returns: what the table's sum changes by, and about how much more the commit writes.
     mutating func write(_ row: BufferedRow) throws(LMDBError) -> (sumChange: UInt64, byteCount: Int)
     {
-        let isAtEnd = try !writer.seek(atOrAfter: row.key)
-        let isThere = unsafe !isAtEnd && row.order(against: writer.position.key.span) == 0
-        let byteCount = row.byteCount + (!isAtEnd && isOnNewPage() ? pageBytes : 0)
-        let old = isThere ? RowSums.hash(row.key, unsafe writer.position.value.span) : 0
-        guard let value = row.value else {
-            if isThere { try writer.delete(row.key) }
-            return (0 &- old, byteCount)
+        try writer.seek(row.key)
+        let byteCount = row.byteCount + (!writer.isAtEnd && isOnNewPage() ? pageBytes : 0)
+        let (old, resealedBefore) = (writer.storedHash ?? 0, writer.resealedBytes)
+        var new: UInt64 = 0
+        if let value = row.value {
+            // After a crash, a start merges some rows for the second time.
+            if writer.has(value) { return (0, byteCount) }
+            // Large rows fill their pages; small ones leave LMDB's room for growing by a few bytes.
+            hasLargeRows = hasLargeRows || row.byteCount > pageBytes / 6
+            let hash = writer.hash(with: value)
+            try writer.put(row.key, value, rowHash: hash, append: writer.isAtEnd && hasLargeRows)
+            new = row.isInFile ? row.givenSum : hash
+        } else {
+            try writer.delete(row.key)
         }
-        // After a crash, a start merges some rows for the second time.
-        if isThere, unsafe value.hasSameBytes(as: writer.position.value.span) {
-            return (0, byteCount)
-        }
-        // Large rows fill their pages; small ones leave LMDB's room for growing by a few bytes.
-        hasLargeRows = hasLargeRows || row.byteCount > pageBytes / 6
-        try writer.put(row.key, value, append: isAtEnd && hasLargeRows)
-        return ((row.isInFile ? row.givenSum : RowSums.hash(row.key, value)) &- old, byteCount)
+        return (new &- old, byteCount + writer.resealedBytes - resealedBefore)
     }
 
     /// Ends the process unless the table now has the bytes that the row was given, or lacks a
     /// deleted row.
     @inline(never)
     mutating func compareTable(with row: BufferedRow) throws(LMDBError) {
-        var stored: UInt64?
-        if try writer.seek(atOrAfter: row.key),
-            unsafe row.order(against: writer.position.key.span) == 0
-        {
-            stored = unsafe RowSums.hash(writer.position.key.span, writer.position.value.span)
-        }
+        try writer.seek(row.key)
+        let stored = writer.storedHash
         let wanted = row.isDeleted ? nil : row.givenSum
         row.verifyHead()
         if stored != wanted { OverflowFailure.checkpointDiffers.endProcess() }
@@ -246,7 +241,7 @@ private struct TableMerge: ~Copyable {
     /// Whether the cursor has reached a page that this transaction has not changed yet. Such a page
     /// is still in the map: LMDB copies a page out when it first changes it.
     private mutating func isOnNewPage() -> Bool {
-        let address = Int(bitPattern: unsafe writer.position.key.mv_data)
+        let address = writer.keyAddress
         guard map.contains(address), address / pageBytes != lastPage else { return false }
         lastPage = address / pageBytes
         return true

@@ -17,7 +17,12 @@ package struct RowSums: Equatable, Sendable {
     package internal(set) var byTable: [String: UInt64] = [:]
     /// The ID of the cluster whose rows these are; empty if that is unknown.
     package var owner: [UInt8] = []
+    /// Whether the file has sealed tables. It is stored as the sum of a table that no file has, so
+    /// a version that knows no seals rebuilds the state instead of using it.
+    package var isSealed = false
     var scan: Scan?
+
+    private static let sealedMark = "of format 2 (see roost-log downgrade)"
 
     package init() {}
 
@@ -55,8 +60,10 @@ package struct RowSums: Equatable, Sendable {
     /// Writes `| owner with its length | count varint | (table with its length | sum 8)... |`.
     package func encode(into writer: inout ByteWriter) {
         writer.varBytes(owner)
-        writer.varint(UInt64(byTable.count))
-        for (table, sum) in byTable.sorted(by: <) {
+        var sums = byTable
+        if isSealed { sums[Self.sealedMark] = 1 }
+        writer.varint(UInt64(sums.count))
+        for (table, sum) in sums.sorted(by: <) {
             writer.varText(table)
             writer.integer(sum)
         }
@@ -69,5 +76,6 @@ package struct RowSums: Equatable, Sendable {
             let table = String(decoding: try reader.varBytes().copiedBytes(), as: UTF8.self)
             byTable[table] = try reader.integer()
         }
+        isSealed = byTable.removeValue(forKey: Self.sealedMark) != nil
     }
 }

@@ -18,7 +18,7 @@ internal import CLMDB
 /// Either costs one page, is part of the transaction, and leaves an ordinary tree. If the writer
 /// cannot read the path, it throws `unusableLibrary` and changes nothing.
 struct TableWriter: ~Copyable {
-    private(set) var position: CursorPosition
+    var position: CursorPosition
     /// The pages above the cursor.
     private var path: CursorPath
     private let pageBytes: Int
@@ -47,6 +47,20 @@ struct TableWriter: ~Copyable {
     mutating func put(_ key: RawSpan, _ value: RawSpan, append: Bool = false) throws(LMDBError) {
         try makeRoom(for: key, valueBytes: value.byteCount)
         try position.put(key, value, flags: append ? MDB_APPEND : 0)
+    }
+
+    /// Like `put`, and returns where the caller must write the value.
+    mutating func put(_ key: RawSpan, reserving byteCount: Int, append: Bool) throws(LMDBError)
+        -> UnsafeMutableRawPointer
+    {
+        try makeRoom(for: key, valueBytes: byteCount)
+        return try unsafe position.put(key, reserving: byteCount, flags: append ? MDB_APPEND : 0)
+    }
+
+    /// The page in which the current row's value begins.
+    var pageOfValue: TreePage {
+        guard path.leaf.overflows(node: path.index(at: path.depth - 1)) else { return path.leaf }
+        return unsafe TreePage(at: position.value.mv_data - TreePage.headerBytes)
     }
 
     /// Removes the row that was sought and found.

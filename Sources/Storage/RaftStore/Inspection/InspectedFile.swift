@@ -1,3 +1,4 @@
+internal import Bytes
 internal import LMDB
 internal import Platform
 
@@ -127,8 +128,17 @@ final class InspectedFile {
         }
         var scan = TreeScan(try StateFile.open(path), meta)
         do throws(Damage) {
-            guard let tree = try scan.table(Array(table.utf8)) else { return nil }
-            return try scan.value(key, in: tree)
+            for stored in [true, false].map({ StoredTable(table, isSealed: $0) }) {
+                guard let tree = try scan.table(Array(stored.storedName.utf8)),
+                    let value = try scan.value(key, in: tree)
+                else { continue }
+                var rows = RowChain(of: stored, beginsAtFirst: false)
+                guard rows.take(key.rawSpan, stored: value.rawSpan) != nil else {
+                    throw StateFile.wrongSum(of: table)
+                }
+                return Array(value.dropFirst(rows.sealBytes))
+            }
+            return nil
         } catch { throw .damaged(path: path, [error]) }
     }
 }

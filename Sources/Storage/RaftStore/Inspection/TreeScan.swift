@@ -161,6 +161,27 @@ struct TreeScan: ~Copyable {
 
     // MARK: Single records
 
+    /// The keys of the main table, in a file that has named tables.
+    mutating func tableNames() throws(Damage) -> [String] {
+        guard meta.main.flags == 0 else {
+            throw Damage(.meta, page: UInt64(meta.slot), "the main table has flags")
+        }
+        var names: [String] = []
+        var damage: Damage?
+        scan(from: []) { key, _ in
+            names.append(String(decoding: key.copiedBytes(), as: UTF8.self))
+            return true
+        } run: { _, _, _ in
+            damage = Damage(.page, "the main table has a row that is no table")
+            return false
+        } lost: { found, _ in
+            damage = found
+            return false
+        }
+        if let damage { throw damage }
+        return names
+    }
+
     /// The tree of a named table; nil if there is none.
     mutating func table(_ name: [UInt8]) throws(Damage) -> TreeRecord? {
         guard let (node, page) = try find(name, in: meta.main), node.isTable,

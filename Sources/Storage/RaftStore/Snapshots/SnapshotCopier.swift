@@ -45,7 +45,13 @@ package final class SnapshotCopier {
             journal = try source.beginJournal(of: .ahead, bytesMax: bytesMax)
         } catch { throw .copy(error) }
         do throws(LMDBError) {
-            target = try CopyTarget(path: path, for: journal, mapBytes: Self.mapBytesMin)
+            // A snapshot has a checksum as a whole, and older versions must be able to read it.
+            target = try CopyTarget(
+                path: path,
+                for: journal,
+                mapBytes: Self.mapBytesMin,
+                isSealed: false
+            )
         } catch {
             try discard()
             throw failure(error)

@@ -13,7 +13,7 @@ struct CopyTarget {
     let tables: [Table]
 
     /// - Parameter path: where the file is created; no file may exist there yet.
-    init(path: String, for journal: RowJournal, mapBytes: Int) throws(LMDBError) {
+    init(path: String, for journal: RowJournal, mapBytes: Int, isSealed: Bool) throws(LMDBError) {
         var options = EnvironmentOptions()
         options.isSingleFile = true
         options.isUnlocked = true
@@ -21,6 +21,7 @@ struct CopyTarget {
         options.mapBytes = mapBytes
         options.tablesMax = journal.tables.count
         environment = try Environment(path: path, options: options)
+        if isSealed { try environment.sealIfEmpty() }
         let names = journal.tables.compactMap(\.name)
         let isUnnamed = names.count < journal.tables.count
         tables = isUnnamed ? [try environment.mainTable()] : try environment.openTables(names)
@@ -33,14 +34,5 @@ extension Cursor {
     mutating func seek(after key: [UInt8]) throws(LMDBError) -> Bool {
         guard try seek(atOrAfter: key.rawSpan) else { return false }
         return self.key.hasSameBytes(as: key.rawSpan) ? try moveToNext() : true
-    }
-}
-
-extension Reader {
-    /// Whether a copy of the table should fill its pages. Otherwise LMDB leaves room for one row in
-    /// each: small rows can then grow by a few bytes, without a split of every page.
-    func hasLargeRows(in table: Table) throws(LMDBError) -> Bool {
-        let size = try statistics(of: table)
-        return size.entries < 6 * size.leafPages
     }
 }

@@ -31,11 +31,13 @@ package final class StateDirectory {
         origin: StateOrigin,
         settings: StateSettings
     ) throws(StoreError) {
+        try Self.convertIfDue(path, found: found, settings)
         let file = try Self.openFile(path, settings)
         space = try StateSpace(of: file, at: StateFile.path(in: path))
         do throws(LMDBError) {
             // Whoever has copied the file may not have flushed it.
             try file.sync()
+            if settings.sealsRows { try file.sealIfEmpty() }
             checkpointer = try Checkpointer(
                 file,
                 tables: settings.tables,
@@ -44,6 +46,7 @@ package final class StateDirectory {
                 options: settings.bufferOptions(overflowIn: path)
             )
             var sums = found.sums
+            sums.isSealed = file.isSealed
             if !settings.owner.isEmpty { sums.owner = settings.owner }
             if checkpointer.sums != sums || !found.hasRecord {
                 checkpointer.sums = sums
@@ -54,20 +57,26 @@ package final class StateDirectory {
         isVerified = found.isVerified
         try ClosingMarker(directory: path).markOpen()
         try SuspectMarker(directory: path).remove()
+        watchForDamage()
     }
 
     /// Continues from `old`, whose file was replaced by one with the same rows.
-    init(continuing old: StateDirectory, isVerified: Bool) throws(StoreError) {
-        (path, origin, settings) = (old.path, .shrunk, old.settings)
-        self.isVerified = isVerified
+    init(continuing old: StateDirectory) throws(StoreError) {
+        (path, origin, settings, isVerified) = (old.path, .shrunk, old.settings, false)
         let file = try Self.openFile(path, settings)
         space = try StateSpace(of: file, at: StateFile.path(in: path))
         do { checkpointer = try Checkpointer(file, continuing: old.checkpointer) } catch {
             throw StoreError(error, old.path)
         }
+        watchForDamage()
     }
 
-    private static func openFile(
+    private func watchForDamage() {
+        guard let end = settings.endAtDamage else { return }
+        checkpointer.file.endAtDamage { [origin] in end(origin) }
+    }
+
+    static func openFile(
         _ directory: String,
         _ settings: StateSettings
     ) throws(StoreError) -> Environment {
@@ -119,8 +128,8 @@ package final class StateDirectory {
     /// Reserves blocks for deletes past the file's end, and returns how much the file can grow.
     package func measureRoom() throws(StoreError) -> StateRoom { try space.measure() }
 
-    /// Merges the buffer, and leaves a plain file that older versions can open. Nothing may be
-    /// written afterwards; the environment closes with its last reference.
+    /// Merges the buffer, and leaves a file without runs. Nothing may be written
+    /// afterwards; the environment closes with its last reference.
     /// - Parameter mayGoOn: asked between the steps of a long merge, once all rows are durable. If
     ///   it is false, the next start finishes the merge.
     package func close(mayGoOn: () -> Bool = { true }) throws(StoreError) {
@@ -194,8 +203,13 @@ package struct StateSettings: Sendable {
     package var owner: [UInt8] = []
     /// The memory of the machine or container. The buffer's limits are shares of it.
     package var memoryBytes = 64 << 20
-    /// A file up to this size is verified before it is used, and a larger file during its use.
-    package var verifiedBytesMax = 64 << 20
+    /// Whether the file's rows get seals. Otherwise they lose them, for an older version.
+    var sealsRows = true
+    /// Ends the process when a read finds damage in the state of that origin. If it is nil, the
+    /// read fails.
+    package var endAtDamage: (@Sendable (StateOrigin) -> Never)?
+    /// Gets the bytes that the disk lacks, if the rows stay without seals for that reason.
+    package var reportUnsealed: @Sendable (Int) -> Void = { _ in }
     /// The bytes that rewriting the file must save at least.
     package var shrinkingBytesMin = 32 << 20
     /// The bytes that are rewritten in one step.

@@ -20,6 +20,7 @@ enum StateFile {
     struct Findings {
         var sums = RowSums()
         var hasRecord = false
+        var layout = FileLayout.empty
         /// Whether all pages and rows were read.
         var isVerified = true
     }
@@ -76,7 +77,7 @@ enum StateFile {
         )
     }
 
-    /// Verifies the file if it is small or suspect, and otherwise only its small tables.
+    /// Verifies the whole file, unless its rows will be verified when they are read.
     /// - Throws: `damaged`.
     static func examine(
         in directory: String,
@@ -99,19 +100,40 @@ enum StateFile {
         if stored == nil {
             stored = try ClosingMarker(directory: directory).sums(ofTransaction: meta.transaction)
         }
-        let sums = stored ?? RowSums()
-        let isCut = fileBytes + unwrittenBytesMax < meta.byteCount
-        guard isSuspect || isCut || meta.byteCount <= settings.verifiedBytesMax else {
-            // Verify the small tables now: startup reads them before `StateScan` can check them.
-            for (table, sum) in sums.byTable.sorted(by: <) {
-                let bytesMax =
-                    table == settings.summaryPlace?.table ? .max : settings.verifiedBytesMax / 16
-                let found = try StateScan.sum(of: table, bytesMax: bytesMax, at: path, meta)
-                guard found ?? sum == sum else { throw .damaged(path: path, [wrongSum(of: table)]) }
-            }
-            return Findings(sums: sums, hasRecord: record != nil, isVerified: false)
+        var found = Findings(sums: stored ?? RowSums(), hasRecord: record != nil)
+        let tables = try tables(at: path, meta)
+        found.layout = FileLayout(of: tables)
+        guard found.layout != .mixed || record?.sums.isSealed == true else {
+            throw .damaged(path: path, [Damage(.page, "it has tables of two formats")])
         }
-        return Findings(sums: try verify(path, meta, against: sums), hasRecord: record != nil)
+        let isCut = fileBytes + unwrittenBytesMax < meta.byteCount
+        let isComplete = Set(tables.filter(\.holdsRows).map(\.name)) == Set(found.sums.byTable.keys)
+        guard found.layout == .sealed, settings.sealsRows, isComplete, !isSuspect, !isCut else {
+            found.sums = try verify(path, meta, against: found.sums)
+            if !settings.owner.isEmpty { found.sums.owner = settings.owner }
+            return found
+        }
+        // An older summary would have valid seals, and make the node apply entries twice.
+        if let name = settings.summaryPlace?.table {
+            let sum = try StateScan.sum(of: StoredTable(name, isSealed: true), at: path, meta)
+            guard sum == found.sums.byTable[name] else {
+                throw .damaged(path: path, [wrongSum(of: name)])
+            }
+        }
+        found.isVerified = false
+        return found
+    }
+
+    /// The file's tables. LMDB may open them without a further check.
+    private static func tables(at path: String, _ meta: MetaPage) throws(StoreError)
+        -> [StoredTable]
+    {
+        var pages = TreeScan(try open(path), meta)
+        do throws(Damage) {
+            let tables = try pages.tableNames().map(StoredTable.init(storedName:))
+            for table in tables { _ = try pages.tree(of: table) }
+            return tables
+        } catch { throw .damaged(path: path, [error]) }
     }
 
     static func newestMeta(_ path: String) throws(StoreError) -> MetaPage {
@@ -138,7 +160,7 @@ enum StateFile {
         } catch { throw .damaged(path: path, [error]) }
     }
 
-    /// Checks all pages, and the rows of the tables that have a sum.
+    /// Checks all pages and seals, and the rows of the tables that have a sum.
     /// - Returns: the sums of all tables.
     /// - Throws: `damaged`.
     @discardableResult
@@ -148,20 +170,33 @@ enum StateFile {
         against known: RowSums
     ) throws(StoreError) -> RowSums {
         var walk = PageWalk(try open(path), meta)
-        var found: [(table: String, sum: UInt64)] = []
+        var found: [(table: StoredTable, rows: RowChain, sum: UInt64)] = []
         do throws(Damage) {
             try walk.run(
-                beginTable: { found.append(($0, 0)) },
-                visit: { key, value in
-                    if !found.isEmpty { found[found.count - 1].sum &+= RowSums.hash(key, value) }
+                beginTable: { name in
+                    let table = StoredTable(storedName: name)
+                    found.append((table, RowChain(of: table, beginsAtFirst: true), 0))
+                },
+                visit: { key, value throws(Damage) in
+                    guard let last = found.indices.last else { return }
+                    guard let hash = found[last].rows.take(key, stored: value) else {
+                        throw wrongSum(of: found[last].table.name)
+                    }
+                    found[last].sum &+= hash
                 }
             )
         } catch { throw .damaged(path: path, [error]) }
-        var sums = RowSums(of: found.filter { $0.table != CheckpointRecord.tableName })
-        sums.owner = known.owner
-        for (table, sum) in known.byTable.sorted(by: <) where sums.byTable[table] ?? 0 != sum {
+        // During a conversion, two tables share the rows of one name.
+        var byName: [String: UInt64] = [:]
+        for (table, rows, sum) in found where table.holdsRows {
+            guard rows.mayEnd else { throw .damaged(path: path, [wrongSum(of: table.name)]) }
+            byName[table.name, default: 0] &+= sum
+        }
+        for (table, sum) in known.byTable.sorted(by: <) where byName[table] != sum {
             throw .damaged(path: path, [wrongSum(of: table)])
         }
+        var sums = RowSums(of: byName.map { ($0, $1) })
+        sums.owner = known.owner
         return sums
     }
 

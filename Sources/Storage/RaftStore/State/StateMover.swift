@@ -33,7 +33,13 @@ package final class StateMover {
         let target: CopyTarget
         do throws(LMDBError) {
             let mapBytes = try source.information().mapBytes
-            target = try CopyTarget(path: path, for: journal, mapBytes: mapBytes)
+            let isSealed = source.isSealed
+            target = try CopyTarget(
+                path: path,
+                for: journal,
+                mapBytes: mapBytes,
+                isSealed: isSealed
+            )
         } catch { throw StoreError(error, path) }
         let opened: File
         do { opened = try File(path, .readOnly) } catch { throw StoreError(error) }

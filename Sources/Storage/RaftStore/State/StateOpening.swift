@@ -90,10 +90,13 @@ extension StateDirectory {
         return state
     }
 
-    /// Closes an intact state that a crash or a long merge has left open, so that an older version
-    /// uses it instead of deleting it.
-    package static func closeIfOpen(_ directory: String, settings: StateSettings) throws(StoreError)
+    /// Removes the seals of an intact state and closes it, so that an older version uses it instead
+    /// of rebuilding it.
+    package static func closeUnsealed(_ directory: String, settings: StateSettings)
+        throws(StoreError)
     {
+        var settings = settings
+        settings.sealsRows = false
         switch try openIntact(directory, settings) {
         case .intact(let state):
             try state.close()

@@ -25,10 +25,10 @@ package struct StateScan {
         let values = try StateFile.open(path)
         var budget = bytesMax
         while budget > 0, let table = tables.first {
-            var rows = Rows(lastKey: lastKey, budget: budget)
+            let stored = StoredTable(table, isSealed: state.environment.isSealed)
+            var rows = Rows(of: stored, after: lastKey, budget: budget)
             do throws(Damage) {
-                let tree = try pages.tree(of: table)
-                try rows.read(tree, &pages, values: values, fileBytes: meta.byteCount)
+                try rows.read(&pages, values: values, fileBytes: meta.byteCount)
             } catch { throw .damaged(path: path, [error]) }
             (lastKey, budget) = (rows.lastKey, rows.budget)
             state.checkpointer.sums.scanned(table, through: lastKey, sum: rows.sum)
@@ -42,73 +42,79 @@ package struct StateScan {
     }
 
     /// The sum of a whole table of a file that nothing writes to.
-    /// - Returns: nil if the table takes more than `bytesMax`.
-    static func sum(
-        of table: String,
-        bytesMax: Int,
-        at path: String,
-        _ meta: MetaPage
-    ) throws(StoreError) -> UInt64? {
+    static func sum(of table: StoredTable, at path: String, _ meta: MetaPage) throws(StoreError)
+        -> UInt64
+    {
         var pages = TreeScan(try StateFile.open(path), meta)
         let values = try StateFile.open(path)
-        var rows = Rows(lastKey: [], budget: .max)
+        var rows = Rows(of: table, after: [], budget: .max)
         do throws(Damage) {
-            let tree = try pages.tree(of: table)
-            guard tree.leafPages &+ tree.overflowPages <= bytesMax / meta.pageBytes else {
-                return nil
-            }
-            try rows.read(tree, &pages, values: values, fileBytes: meta.byteCount)
+            try rows.read(&pages, values: values, fileBytes: meta.byteCount)
         } catch { throw .damaged(path: path, [error]) }
         return rows.sum
     }
 
     /// What one step reads of one table. Budget is left only at the table's end.
     private struct Rows {
-        var lastKey: [UInt8]
-        var budget: Int
-        var sum: UInt64 = 0
+        private(set) var lastKey: [UInt8]
+        private(set) var budget: Int
+        private(set) var sum: UInt64 = 0
+        private let table: StoredTable
+        private var chain: RowChain
+        private var damage: Damage?
+
+        init(of table: StoredTable, after lastKey: [UInt8], budget: Int) {
+            (self.table, self.lastKey, self.budget) = (table, lastKey, budget)
+            chain = RowChain(of: table, beginsAtFirst: lastKey.isEmpty)
+        }
 
         mutating func read(
-            _ tree: TreeRecord,
             _ pages: inout TreeScan,
             values: borrowing PageFile,
             fileBytes: Int
         ) throws(Damage) {
-            var damage: Damage?
-            var large: [(key: [UInt8], place: Range<Int>)] = []
+            let tree = try pages.tree(of: table)
             pages.scan(tree, from: lastKey + [0]) { key, value in
-                sum &+= RowSums.hash(key, value)
-                return pass(key, valueBytes: value.byteCount)
+                take(key, value)
             } run: { key, offset, byteCount in
-                large.append((key.copiedBytes(), offset..<(offset + byteCount)))
-                return pass(key, valueBytes: byteCount)
+                do throws(Damage) {
+                    guard offset + byteCount <= fileBytes else {
+                        throw Damage(.page, "a value beyond the last page")
+                    }
+                    let value = try values.bytes(offset..<(offset + byteCount))
+                    return take(key, value.rawSpan)
+                } catch { return stop(at: error) }
             } lost: { found, _ in
-                damage = found
-                return false
+                stop(at: found)
             }
             if let damage { throw damage }
-            for (key, place) in large {
-                guard place.upperBound <= fileBytes else {
-                    throw Damage(.page, "a value beyond the last page")
-                }
-                let value = try values.bytes(place)
-                sum &+= RowSums.hash(key.rawSpan, value.rawSpan)
-            }
+            guard budget <= 0 || chain.mayEnd else { throw StateFile.wrongSum(of: table.name) }
         }
 
-        private mutating func pass(_ key: RawSpan, valueBytes: Int) -> Bool {
-            budget -= CopyTarget.rowBytes + key.byteCount + valueBytes
+        private mutating func take(_ key: RawSpan, _ stored: RawSpan) -> Bool {
+            guard let hash = chain.take(key, stored: stored) else {
+                return stop(at: StateFile.wrongSum(of: table.name))
+            }
+            sum &+= hash
+            budget -= CopyTarget.rowBytes + key.byteCount + stored.byteCount
             if budget <= 0 { lastKey = key.copiedBytes() }
             return budget > 0
+        }
+
+        private mutating func stop(at found: Damage) -> Bool {
+            damage = found
+            return false
         }
     }
 }
 
 extension TreeScan {
-    fileprivate mutating func tree(of name: String) throws(Damage) -> TreeRecord {
-        guard let tree = try table(Array(name.utf8)) else {
-            throw Damage(.page, "table \(name) is missing")
+    mutating func tree(of stored: StoredTable) throws(Damage) -> TreeRecord {
+        guard let tree = try table(Array(stored.storedName.utf8)) else {
+            throw Damage(.page, "table \(stored.name) is missing")
         }
+        // Flags would make LMDB order the keys in another way.
+        guard tree.flags == 0 else { throw Damage(.page, "table \(stored.name) has flags") }
         return tree
     }
 }

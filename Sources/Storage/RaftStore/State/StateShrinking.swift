@@ -75,20 +75,11 @@ extension StateDirectory {
         guard try continueShrinking() else { return nil }
         mover = nil
         let copy = Self.copyPath(path)
-        let isVerified: Bool
-        do throws(StoreError) {
-            let meta = try StateFile.newestMeta(copy)
-            isVerified = meta.byteCount <= settings.verifiedBytesMax
-            if isVerified { try StateFile.verify(copy, meta, against: checkpointer.sums) }
-        } catch {
-            try stopShrinking()
-            throw .database("\(error)")
-        }
         do {
             try LockFile(in: path).replace()
             try FileSystem.rename(copy, to: StateFile.path(in: path))
             try FileSystem.syncDirectory(path)
-            return try StateDirectory(continuing: self, isVerified: isVerified)
+            return try StateDirectory(continuing: self)
         } catch { throw .writeFailed(path: path, reason: "\(error)") }
     }
 

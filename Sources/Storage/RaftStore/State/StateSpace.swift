@@ -87,6 +87,17 @@ struct StateSpace {
         return StateRoom(fileBytes: used, spareBytes: spare, copiesOnWrite: !keepsBlocks)
     }
 
+    /// How much the file can grow and still leave room for deletes. It reserves nothing.
+    func growthBytesMax() throws(StoreError) -> Int {
+        let (used, mapBytes, free): (Int, Int, Int)
+        do throws(LMDBError) {
+            (used, mapBytes) = (try file.usedBytes(), try file.information().mapBytes)
+        } catch { throw StoreError(error, path) }
+        do { free = try FileSystem.space(at: path).freeBytes } catch { throw StoreError(error) }
+        let kept = keepsBlocks ? Self.deleteBytes : Self.sharedDeleteBytes
+        return min(max(0, allocatedEnd - used) + free - kept, mapBytes - used)
+    }
+
     /// btrfs reports written blocks as free until its own next commit, even after `fdatasync`. That
     /// may take 30 s, so a nearly full file system is synced first.
     private mutating func freeBytes(after commit: UInt64) throws(DiskError) -> Int {

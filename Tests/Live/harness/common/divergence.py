@@ -8,7 +8,7 @@ from harness.cluster import Cluster, Node, members
 from harness.jute import Session, set_body
 from harness.load import consul_connection, put
 from harness.servers import http_get
-from harness.state_files import replace_value
+from harness.state_files import forge_value
 from harness.waiting import eventually
 
 GOOD = b"the-value-that-is-everybodys"
@@ -18,7 +18,7 @@ WRONG = b"the-value-of-a-broken-disk!!"
 def spoil(node: Node) -> None:
     """A closed state without sums gets new ones."""
     assert node.stop() == 0
-    replace_value(node, GOOD, WRONG)
+    forge_value(node, GOOD, WRONG)
     (node.data / "state/sums").unlink()
     node.start()
     assert get_stale(node, "spoilt") == WRONG
