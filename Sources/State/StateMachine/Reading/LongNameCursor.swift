@@ -60,11 +60,18 @@ extension StateView {
         _ names: LongNames,
         near prefix: [UInt8],
         from start: RawSpan = RawSpan(),
+        valuedKeyBytesMin: Int = 0,
         _ body: (_ key: RawSpan, _ value: RawSpan) throws(StateError) -> Bool
     ) throws(StateError) {
         let shared = prefix.rawSpan.extracting(first: NameKey.sharedBytes)
         guard prefix.count > NameKey.sharedBytes, try isIndexed(prefix, in: names) else {
-            return try scan(shared, in: names.table(in: tables), from: start, body)
+            return try scan(
+                shared,
+                in: names.table(in: tables),
+                from: start,
+                valuedKeyBytesMin: valuedKeyBytesMin,
+                body
+            )
         }
         var first = prefix
         if shared.precedes(start) {

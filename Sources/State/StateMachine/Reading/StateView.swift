@@ -74,14 +74,21 @@ extension StateView {
     }
 
     /// Visits the records whose keys begin with `prefix`, in key order, until `body` returns false.
-    /// - Parameter start: the lowest key to visit.
+    /// - Parameters:
+    ///   - start: the lowest key to visit.
+    ///   - valuedKeyBytesMin: shorter keys come with an empty value, which spares verifying it.
     func scan(
         _ prefix: RawSpan,
         in table: Table,
         from start: RawSpan = RawSpan(),
+        valuedKeyBytesMin: Int = 0,
         _ body: (_ key: RawSpan, _ value: RawSpan) throws(StateError) -> Bool
     ) throws(StateError) {
-        var cursor = try cursor(in: table, prefixBytes: prefix.byteCount)
+        var cursor = try cursor(
+            in: table,
+            prefixBytes: prefix.byteCount,
+            valuedKeyBytesMin: valuedKeyBytesMin
+        )
         var isPlaced: Bool
         if start.byteCount > 0, prefix.precedes(start) {
             let first = start.extracting(first: NameKey.shortenedBytes)
@@ -90,17 +97,25 @@ extension StateView {
             isPlaced = try seek(&cursor, atOrAfter: prefix, within: prefix)
         }
         while isPlaced {
-            guard try body(cursor.key, cursor.value) else { return }
+            let key = cursor.key
+            let value = key.byteCount >= valuedKeyBytesMin ? cursor.value : RawSpan()
+            guard try body(key, value) else { return }
             isPlaced = try next(&cursor, within: prefix)
         }
     }
 
     /// - Parameter prefixBytes: the length of the prefix that every move of the cursor names.
     @_lifetime(copy self)
-    func cursor(in table: Table, prefixBytes: Int = 0) throws(StateError) -> Cursor {
+    func cursor(in table: Table, prefixBytes: Int = 0, valuedKeyBytesMin: Int = 0)
+        throws(StateError) -> Cursor
+    {
         try spend(rowBytes: 0)
         do throws(LMDBError) {
-            return try reader.cursor(in: table, prefixBytes: prefixBytes)
+            return try reader.cursor(
+                in: table,
+                prefixBytes: prefixBytes,
+                valuedKeyBytesMin: valuedKeyBytesMin
+            )
         } catch {
             throw .storage(error)
         }

@@ -82,7 +82,10 @@ extension StateView {
         var prefix: [UInt8] = path.byteCount == 1 ? [] : path.copiedBytes()
         prefix.append(0)
         let count = prefix.count
-        try scan(.znodes, near: prefix) { key, value throws(StateError) in
+        let valued = ephemeral == nil ? NameKey.shortenedBytes : 0
+        try scan(.znodes, near: prefix, valuedKeyBytesMin: valued) {
+            key,
+            value throws(StateError) in
             if let ephemeral, try Self.znodeRecord(value).isEphemeral != ephemeral { return true }
             if NameKey.isShortened(key: key) {
                 let path = try shortenedPath(value)
