@@ -50,6 +50,8 @@
 /// A restore raises the indexes of what it replaces (`RestoreMarks`, `RaisedZxids`). Renaming or
 /// deleting a policy or role raises the index of tokens.
 /// Consul's sessions are counted.
+///
+/// Level 13: the staged rows of a restore leave room in their pages for their seals.
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 

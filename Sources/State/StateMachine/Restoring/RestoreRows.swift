@@ -17,7 +17,8 @@ public enum RestoreLimits {
     /// signed zxid.
     static let indexMax: UInt64 = 1 << 62
     /// The size of a staged record: one page of LMDB, so that it needs no adjacent free pages.
-    static let chunkBytes = 4_080
+    /// From level 13 on, that page has room for the row's seal too.
+    static func chunkBytes(at level: ClusterLevel) -> Int { level >= .thirteen ? 4_070 : 4_080 }
     /// The longest key that LMDB accepts.
     static let keyBytesMax = 511
 }

@@ -132,12 +132,13 @@ extension ApplyTransaction {
         }
         invariant(position >= old.position, "staged rows ascend")
         let prefix = Staging.prefix(ofPiece: number)
-        let starts = stride(from: 0, to: piece.count, by: RestoreLimits.chunkBytes)
+        let chunkBytes = RestoreLimits.chunkBytes(at: summary.level)
+        let starts = stride(from: 0, to: piece.count, by: chunkBytes)
         for (chunk, start) in starts.enumerated() {
             var key = KeyBuffer()
             key.append(prefix.rawSpan)
             key.append(integer: UInt32(truncatingIfNeeded: chunk))
-            let end = min(start + RestoreLimits.chunkBytes, piece.count)
+            let end = min(start + chunkBytes, piece.count)
             try put(key.span, piece.rawSpan.extracting(start..<end), in: tables.meta)
         }
         var staging = old
