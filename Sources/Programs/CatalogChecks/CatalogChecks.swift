@@ -7,4 +7,4 @@
 // `PendingDelivery` what programs have changed without a leader, by `HandOverAttempt`s.
 // `WaitingChecks` runs checks before there is a cluster.
 // `ServiceRescue` moves a dead server's services, by a `RescuePlan`. `ContainerNetworks` tells
-// which clients are on this machine.
+// which clients are on this machine. `Legacy` plans the moves of a cluster below level 13.

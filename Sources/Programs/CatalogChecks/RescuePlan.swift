@@ -1,3 +1,4 @@
+import Bytes
 package import ConsulServer
 package import LogCommands
 package import Raft
@@ -6,22 +7,24 @@ package import StateMachine
 
 /// The commands that move a dead server's services to living servers. Its driver applies `command`
 /// and reports the outcome, until none is left.
+///
+/// A command only names services. The applier moves their current rows, and chooses their nodes.
 package struct RescuePlan: Sendable {
-    /// Whether moved services have checks that their new servers have to run.
+    /// Whether the services have checks that their new servers have to run.
     package let hasProbes: Bool
-    /// Whether a move failed because its service had changed. A new plan may then move it.
-    package private(set) var isOutdated = false
-    private let level: ClusterLevel
-    /// The moves that are left, one group for each entry of the log. A move is a transaction.
-    private var groups: [ArraySlice<[TransactionOperation]>]
-    /// The most services that one entry of the log moves.
+    private let origin: ServicePlace
+    private let others: [ServicePlace]
+    private var services: ArraySlice<StrandedService> = []
+    /// Takes the place of `services` below level 13.
+    private var planned: PlannedMoves?
+    /// The most services that one entry of the log names.
     private static let groupCount = 64
-    /// The most bytes of an entry that moves several services.
+    /// The most bytes of the IDs in an entry that names several services.
     private static let groupBytesMax = 256 << 10
     /// The most plans that a driver makes without a pause, while they are outdated.
     package static let attemptsMax = 3
 
-    /// Below level 2 nothing moves. This server is the first choice as the new place.
+    /// This server is the first choice as the new place.
     /// - Parameter status: this server's.
     package init(
         from dead: NodeID,
@@ -29,53 +32,50 @@ package struct RescuePlan: Sendable {
         status: ReplicaStatus,
         _ view: borrowing StateView
     ) throws(StateError) {
-        let others = status.servers.filter { $0.node != dead && !$0.name.isEmpty }
-        let places =
-            (others.filter { $0.node == status.node } + others.filter { $0.node != status.node })
-            .map { ServerPlace($0) }
-        level = try view.summary.level
-        let moves = level >= .two ? try ServiceMove.rescue(from: origin, to: places, view) : []
-        hasProbes = moves.contains { ServiceMove.haveProbes($0) }
-        groups = Self.groups(of: moves, header: CommandHeader(level: level))
+        let living = status.servers.filter { $0.node != dead && !$0.name.isEmpty }
+        self.origin = origin.forServices
+        others =
+            (living.filter { $0.node == status.node } + living.filter { $0.node != status.node })
+            .map { ServerPlace($0).forServices }
+        let movable = try origin.movableServices(to: others, in: view)
+        hasProbes = movable.contains(where: \.hasProbes)
+        let level = try view.summary.level
+        guard level >= .thirteen else {
+            planned = try PlannedMoves(movable, from: self.origin, at: level, view)
+            return
+        }
+        let place = self.origin
+        services = ArraySlice(
+            movable.map(\.service.definition).map {
+                StrandedService(id: $0.id, machine: place.machine(storedAs: $0.machine))
+            }
+        )
     }
 
-    /// The largest moves come last, since a refused entry ends the plan.
-    private static func groups(of moves: [[TransactionOperation]], header: CommandHeader)
-        -> [ArraySlice<[TransactionOperation]>]
-    {
-        let sizes = moves.map { Transaction($0).encode(header).count }
-        var groups: [ArraySlice<[TransactionOperation]>] = []
-        var bytes = 0
-        for (move, size) in zip(moves, sizes).sorted(by: { $0.1 < $1.1 }) {
-            if let count = groups.last?.count, count < groupCount, bytes + size <= groupBytesMax {
-                groups[groups.count - 1].append(move)
-                bytes += size
-            } else {
-                groups.append([move])
-                bytes = size
-            }
-        }
-        return groups
-    }
+    /// Whether a move failed because its service had changed, which happens only below level 13. A
+    /// new plan may then move it.
+    package var isOutdated: Bool { planned?.isOutdated == true }
 
     package var command: [UInt8]? {
-        groups.first.map { Transaction(Array($0.joined())).encode(CommandHeader(level: level)) }
+        guard !services.isEmpty else { return planned?.command }
+        let nobody = ServiceOwner(machine: "")
+        let command = ChangeService(.rescue(group), of: nobody, at: origin, others: others)
+        return command.encode(CommandHeader(level: .thirteen))
     }
 
-    /// A group fails as a whole, so it is retried without the moves that failed. If it was too
-    /// large, each of its moves is retried separately.
-    package mutating func applied(_ outcome: Outcome) {
-        let moves = groups.removeFirst()
-        if ServiceMove.isOutdated(outcome) { isOutdated = true }
-        guard case .consul(.transaction(let result)) = outcome, !result.failures.isEmpty,
-            moves.count > 1
-        else { return }
-        if result.failures.contains(where: { $0.error == .excessive }) {
-            return groups.insert(contentsOf: moves.indices.map { moves[$0...$0] }, at: 0)
+    private var group: [StrandedService] {
+        var bytes = 0
+        let fitting = services.prefix(Self.groupCount).prefix { service in
+            defer { bytes += service.id.bytes.count }
+            return bytes == 0 || bytes + service.id.bytes.count <= Self.groupBytesMax
         }
-        let owners = moves.indices.flatMap { repeatElement($0, count: moves[$0].count) }
-        let failed = Set(result.failures.map { owners[$0.operation] })
-        let rest = moves.indices.filter { !failed.contains($0) }.map { moves[$0] }
-        if !rest.isEmpty { groups.insert(rest[...], at: 0) }
+        return Array(fitting)
+    }
+
+    /// An entry of much work leaves its last services to the next one.
+    package mutating func applied(_ outcome: Outcome) {
+        planned?.applied(outcome)
+        guard case .consul(.rescued(let count)) = outcome else { return services = [] }
+        services = services.dropFirst(count)
     }
 }

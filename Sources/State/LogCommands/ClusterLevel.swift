@@ -52,6 +52,8 @@
 /// Consul's sessions are counted.
 ///
 /// Level 13: the staged rows of a restore leave room in their pages for their seals.
+/// Level 13: one command changes or moves a service at a server (`ChangeService`), and the state
+/// remembers recent deregistrations (`Deregistered`).
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 

@@ -24,6 +24,7 @@ public enum Command: Equatable, Sendable {
     case register(Register)
     case deregister(Deregister)
     case updateCheck(UpdateCheck)
+    indirect case changeService(ChangeService)
     case reapTombstones(ReapTombstones)
     case initializeTokens(InitializeTokens)
     case bootstrapTokens(BootstrapTokens)
@@ -94,6 +95,7 @@ public enum Command: Equatable, Sendable {
         case .register: .register
         case .deregister: .deregister
         case .updateCheck: .updateCheck
+        case .changeService: .changeService
         case .reapTombstones: .reapTombstones
         case .initializeTokens: .initializeTokens
         case .bootstrapTokens: .bootstrapTokens
@@ -143,6 +145,7 @@ public enum Command: Equatable, Sendable {
         case .register(let command): command.encode(header)
         case .deregister(let command): command.encode(header)
         case .updateCheck(let command): command.encode(header)
+        case .changeService(let command): command.encode(header)
         case .reapTombstones(let command): command.encode(header)
         case .initializeTokens(let command): command.encode(header)
         case .bootstrapTokens(let command): command.encode(header)
@@ -234,6 +237,7 @@ public enum Command: Equatable, Sendable {
         case .register: .register(try Register(from: &reader, level))
         case .deregister: .deregister(try Deregister(from: &reader))
         case .updateCheck: .updateCheck(try UpdateCheck(from: &reader))
+        case .changeService: .changeService(try ChangeService(from: &reader))
         case .reapTombstones: .reapTombstones(try ReapTombstones(from: &reader))
         case .initializeTokens: .initializeTokens(try InitializeTokens(from: &reader))
         case .bootstrapTokens: .bootstrapTokens(try BootstrapTokens(from: &reader, level))

@@ -29,6 +29,7 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
     case deregister = 43
     case updateCheck = 44
     case reapTombstones = 45
+    case changeService = 46
     case initializeTokens = 48
     case bootstrapTokens = 49
     case setToken = 50
@@ -81,7 +82,7 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
         case .closeSession, .deleteKeyTree, .transaction, .destroyConsulSession, .register,
             .deregister, .updateCheck, .reapTombstones, .admitMember, .dismissMember,
             .recordCluster, .changeEnsemble, .writeToken, .setRole, .deleteACLObject, .setObject,
-            .changeProtection:
+            .changeProtection, .changeService:
             false
         }
     }
@@ -104,7 +105,8 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
             .deleteKeyTree, .deleteKeyIfUnchanged, .transaction, .createConsulSession,
             .destroyConsulSession, .register, .deregister, .updateCheck, .reapTombstones,
             .deleteToken, .admitMember, .raiseLevel, .recordCluster, .setPolicy, .setRole,
-            .setAuthMethod, .setBindingRule, .setObject, .deleteObject, .changeProtection:
+            .setAuthMethod, .setBindingRule, .setObject, .deleteObject, .changeProtection,
+            .changeService:
             false
         }
     }

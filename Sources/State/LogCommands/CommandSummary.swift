@@ -113,6 +113,7 @@ private struct CommandDescription {
             field("status", command.status.text)
             field("output", command.output)
             expiry(command.expired, command.term)
+        case .changeService(let command): fields += command.fields
         case .object(let command): fields += command.fields
         case .reapTombstones(let command): field("through", command.throughIndex)
         case .admitMember(let command):

@@ -13,7 +13,7 @@ extension Command {
         case .abandonRestore: return true
         case .beginRestore, .stageRestore, .finishRestore: return false
         case .expireZnode, .deleteZnodeTree: return true
-        case .multi, .transaction: return onlyDeletes(payload)
+        case .multi, .transaction, .changeService: return onlyDeletes(payload)
         case .createSession, .attachSession, .createZnode, .setData, .setACL, .checkVersion,
             .setKey, .setKeyIfUnchanged, .lockKey, .unlockKey, .createConsulSession, .register,
             .updateCheck, .admitMember, .dismissMember, .initializeTokens, .bootstrapTokens,
@@ -28,7 +28,18 @@ extension Command {
         switch command {
         case .multi(let operations, _): return operations.allSatisfy(\.onlyDeletes)
         case .transaction(let command): return command.operations.allSatisfy(\.onlyDeletes)
+        case .changeService(let command): return command.action.onlyDeletes
         default: return false
+        }
+    }
+}
+
+extension ChangeService.Action {
+    /// The row that remembers a deregistration takes the place of several larger ones.
+    fileprivate var onlyDeletes: Bool {
+        switch self {
+        case .deregister, .removeCheck: true
+        case .register, .setCheck, .updateCheck, .rescue: false
         }
     }
 }

@@ -1,4 +1,5 @@
 import Bytes
+import Clocks
 import ConsulServer
 import Foundation
 import LogCommands
@@ -276,13 +277,21 @@ extension AgentPlacementTests {
 
     /// The leader's move of "web" from n2 to n3, planned from the current state.
     private func plannedMove() throws -> [UInt8] {
-        let places = node.replica.sharedStatus.current.servers.map { ServerPlace($0) }
+        let status = node.replica.sharedStatus.current
+        let (dead, refuge) = (ServerPlace(status.servers[1]), ServerPlace(status.servers[2]))
+        let (origin, others) = (dead.forServices, [refuge.forServices])
+        if status.level >= .thirteen {
+            let web = StrandedService(id: "web", machine: ByteString([4, 10, 0, 0, 7]))
+            let nobody = ServiceOwner(machine: "")
+            return ChangeService(.rescue([web]), of: nobody, at: origin, others: others)
+                .encode(CommandHeader())
+        }
         try node.replica.port.begin()
         defer { node.replica.port.end() }
         let moves = try node.replica.port.read { view throws(StateError) in
-            try ServiceMove.rescue(from: places[1], to: [places[2]], view)
+            try ServiceMove.rescue(dead.movableServices(to: others, in: view), from: origin, view)
         }
-        return Transaction(Array(moves.joined())).encode(CommandHeader(level: .newest))
+        return Transaction(Array(moves.joined())).encode(CommandHeader(level: status.level))
     }
 
     /// Applies the move after the request has looked its service up, and before its commands.
@@ -315,32 +324,65 @@ extension AgentPlacementTests {
         #expect(try places() == (overlap.path == "service/deregister/web" ? [] : ["n3"]))
     }
 
-    @Test(arguments: overlaps)
-    func `a change follows a service that has just moved`(overlap: Overlap) throws {
-        try registerMovable()
-        #expect(try ask(overlap.path, overlap.body, behind: try plannedMove()) == 200)
-        try expectMoved(with: overlap)
+    /// A service, and the cluster's level. Only level 13 protects a heavy service.
+    enum Setting: CaseIterable {
+        case light, lightAtLevel12, manyChecks, manyTags
     }
 
-    @Test(arguments: overlaps)
-    func `a move that was planned before a change does not undo it`(overlap: Overlap) throws {
-        try registerMovable()
-        let move = try plannedMove()
-        let client = try node.connect(from: "10.0.0.7")
+    private static func registered(_ setting: Setting) throws -> Self {
+        let level: ClusterLevel = setting == .lightAtLevel12 ? .twelve : .newest
+        let test = try Self(deniesByDefault: false, level: level)
+        try test.registerMovable()
+        let checks = (0..<800).map { #"{"CheckID":"c\#($0)","TTL":"30s"}"# }.joined(separator: ",")
+        let tags = (0..<5_000).map { #""t\#($0)""# }.joined(separator: ",")
+        let weights = [
+            Setting.manyChecks: #""Checks":[\#(checks)]"#, .manyTags: #""Tags":[\#(tags)]"#,
+        ]
+        guard let weight = weights[setting] else { return test }
+        let client = try test.node.connect(from: "10.0.0.7")
+        let body = #"{"Name":"web",\#(weight)}"#
+        #expect(try client.ask("PUT", "/v1/agent/service/register", body).status == 200)
+        return test
+    }
+
+    @Test(arguments: overlaps, Setting.allCases)
+    func `a change follows a service that has just moved`(overlap: Overlap, setting: Setting) throws
+    {
+        let test = try Self.registered(setting)
+        #expect(try test.ask(overlap.path, overlap.body, behind: try test.plannedMove()) == 200)
+        try test.expectMoved(with: overlap)
+    }
+
+    @Test(arguments: overlaps, Setting.allCases)
+    func `a move that was planned before a change does not undo it`(
+        overlap: Overlap,
+        setting: Setting
+    ) throws {
+        let test = try Self.registered(setting)
+        let move = try test.plannedMove()
+        let client = try test.node.connect(from: "10.0.0.7")
         #expect(try client.ask("PUT", "/v1/agent/\(overlap.path)", overlap.body).status == 200)
-        try node.replica.leaderProposes(move)
-        try node.replica.leaderProposes(try plannedMove())
-        try expectMoved(with: overlap)
+        try test.node.replica.leaderProposes(move)
+        if setting == .lightAtLevel12 { try test.node.replica.leaderProposes(test.plannedMove()) }
+        try test.expectMoved(with: overlap)
     }
 
-    @Test func `a move that was planned before a heartbeat does not put its TTL back`() throws {
-        try registerMovable()
-        let move = try plannedMove()
-        try node.replica.advance(milliseconds: 20_000)
-        let client = try node.connect(from: "10.0.0.7")
+    @Test(arguments: [Setting.light, .lightAtLevel12])
+    func `a move that was planned before a heartbeat does not put its TTL back`(setting: Setting)
+        throws
+    {
+        let test = try Self.registered(setting)
+        let (move, replica) = (try test.plannedMove(), test.node.replica)
+        try replica.advance(milliseconds: 20_000)
+        let client = try test.node.connect(from: "10.0.0.7")
         #expect(try client.ask("PUT", "/v1/agent/check/pass/service:web").status == 200)
-        try node.replica.leaderProposes(move)
-        #expect(try places() == ["n2"])
+        try replica.leaderProposes(move)
+        try replica.port.begin()
+        defer { replica.port.end() }
+        let checks = try replica.port.read { view throws(StateError) in
+            try view.checks(service: "web")
+        }
+        #expect(checks.map(\.definition.timers?.expiresAt) == [replica.clock.wall() + 30_000])
     }
 
     @Test func `maintenance ends for a service that has just moved`() throws {
@@ -448,5 +490,63 @@ extension AgentPlacementTests {
         #expect(try ask(path, behind: removal) == status)
         #expect(try places() == ["n1"])
         #expect(try other.ask("GET", "/v1/health/node/n1").body == before)
+    }
+}
+
+extension AgentPlacementTests {
+    /// The repeat found no instance of its machine, and fell back on that of the asked server.
+    @Test(arguments: [
+        ("service/deregister/web", "service/deregister/web"),
+        ("service/deregister/web", "check/deregister/service:web"),
+        ("check/deregister/service:web", "check/deregister/service:web"),
+    ])
+    func `a repeated deregistration spares another machine, and an operator's does not`(
+        first: String,
+        repeated: String
+    ) throws {
+        try registerMovable()
+        let (own, other) = try (node.connect(from: "10.0.0.7"), node.connect(from: "10.0.0.8"))
+        let body = #"{"Name":"web",\#(Self.ttl)}"#
+        #expect(try other.ask("PUT", "/v1/agent/service/register", body).status == 200)
+        for path in [first, repeated] {
+            #expect(try own.ask("PUT", "/v1/agent/\(path)").status == 200)
+        }
+        #expect(try other.ask("GET", "/v1/health/node/n1").body.contains("service:web"))
+        let admin = try node.connect(from: "10.0.0.9")
+        for _ in 0..<2 {
+            #expect(try other.ask("PUT", "/v1/agent/service/register", body).status == 200)
+            #expect(try admin.ask("PUT", "/v1/agent/\(repeated)").status == 200)
+            #expect(try !other.ask("GET", "/v1/health/node/n1").body.contains("service:web"))
+        }
+    }
+
+    @Test func `a program whose requests come from several addresses can deregister again`() throws
+    {
+        let (one, other) = try (node.connect(from: "10.0.0.7"), node.connect(from: "10.0.0.8"))
+        let body = #"{"Name":"web","Address":"10.1.0.1"}"#
+        for client in [one, other] {
+            #expect(try client.ask("PUT", "/v1/agent/service/register", body).status == 200)
+            #expect(try one.ask("PUT", "/v1/agent/service/deregister/web").status == 200)
+            #expect(try places() == [])
+        }
+    }
+
+    /// The heartbeat left after the response, and was lost if the server failed in between.
+    @Test func `a heartbeat goes to the leader with the barrier that it waits for`() throws {
+        try registerMovable()
+        let client = try node.connect(from: "10.0.0.7")
+        node.replica.sharedStatus.update { status in
+            status.role = .follower
+            status.leader = NodeID(3)
+        }
+        node.replica.dropInputs()
+        node.replica.isPaused = true
+        let index = node.replica.index
+        try client.request("PUT", "/v1/agent/check/pass/service:web")
+        #expect(try client.received().isEmpty)
+        try node.replica.step()
+        #expect(node.replica.heartbeats.checks == [CheckKey(node: "n2", check: "service:web")])
+        #expect(TestAnswer(try client.received()).status == 200)
+        #expect(node.replica.index == index)
     }
 }

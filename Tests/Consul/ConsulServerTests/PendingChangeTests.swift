@@ -11,6 +11,7 @@ import Listeners
 import LogCommands
 import NIOCore
 import NIOEmbedded
+import Raft
 import Replica
 import StateMachine
 import Synchronization
@@ -206,6 +207,52 @@ import VirtualReplica
         try handOver(at: client)
         let healthy = try client.node.connect().ask("GET", "/v1/health/service/web?passing")
         #expect((healthy.body == "[]") == isLocal)
+    }
+
+    /// The hand-over named this server's node, on which the service no longer was.
+    @Test(arguments: [
+        ("service/deregister/web", "web", false),
+        ("check/deregister/service:web", "service:web", false),
+        ("check/warn/service:web", #""Status":"warning""#, true),
+        ("service/maintenance/web?enable=true", "_service_maintenance", true),
+        ("service/register", #""Port":81"#, true),
+    ])
+    func `a change that was kept follows its service to another server`(
+        path: String,
+        text: String,
+        isShown: Bool
+    ) throws {
+        let client = try member()
+        let replica = client.node.replica
+        let peer = ReplicaStatus.Server(
+            node: NodeID(2),
+            name: "n2",
+            address: "127.0.0.1:8302",
+            isVoter: true
+        )
+        replica.sharedStatus.update { $0.servers.append(peer) }
+        let health = CheckDefinition(node: "", id: CheckDefinition.ofAgent, status: .passing)
+        let joining = Register(node: NodeDefinition(name: "n2"), checks: [health])
+        try replica.leaderProposes(joining.encode(CommandHeader()))
+        #expect(try client.ask("PUT", "/v1/agent/service/register", Self.web).status == 200)
+        try replica.advance(milliseconds: 1_000)
+        replica.isPaused = true
+        try client.request("PUT", "/v1/agent/\(path)", #"{"Name": "web", "Port": 81}"#)
+        try replica.refuseInputs(.noLeader)
+        try replica.resume()
+        #expect(TestAnswer(try client.received()).status == 200)
+        #expect(!client.node.loop.services.pending.isEmpty)
+        let own = client.node.loop.place.forServices
+        let move = ChangeService(
+            .rescue([StrandedService(id: "web", machine: own.machine)]),
+            of: ServiceOwner(machine: ""),
+            at: own,
+            others: [ServerPlace(peer).forServices]
+        )
+        try replica.leaderProposes(move.encode(CommandHeader()))
+        try handOver(at: client)
+        let found = try client.node.connect().ask("GET", "/v1/health/service/web").body
+        #expect(found.contains(text) == isShown && !found.contains(#""Node":"n1""#), "\(found)")
     }
 
     @Test func `a later change does not overtake one that waits`() throws {

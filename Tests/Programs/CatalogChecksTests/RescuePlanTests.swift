@@ -61,6 +61,25 @@ import Watches
         #expect(try services(on: "n1") == ["a", "b", "c"])
     }
 
+    @Test func `at level 13 one plan moves services that have changed or are heavy`() throws {
+        for number in 3...13 {
+            let raise = RaiseLevel(to: ClusterLevel(UInt8(number)))
+            try replica.leaderProposes(raise.encode(CommandHeader()))
+        }
+        let tags = (0..<14_000).map { ByteString("t\($0)") }
+        let heavy = ServiceDefinition(id: "a", name: "web", tags: tags)
+        let command = Register(node: NodeDefinition(name: "n2"), service: heavy)
+        try replica.leaderProposes(command.encode(CommandHeader(level: .two)))
+        var plan = try makePlan()
+        let update = UpdateCheck(node: "n2", checkID: "b", status: .warning, output: "")
+        try replica.leaderProposes(update.encode(CommandHeader()))
+        #expect(try perform(&plan) == 2)
+        #expect(!plan.isOutdated)
+        #expect(try services(on: "n1") == ["a", "b", "c"])
+        let moved = try read { view throws(StateError) in try view.check(node: "n1", id: "b") }
+        #expect(moved?.definition.status == .warning)
+    }
+
     private func register(check id: ByteString, of service: ByteString = "", on node: ByteString)
         throws
     {

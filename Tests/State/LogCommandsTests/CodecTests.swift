@@ -124,6 +124,7 @@ import Testing
         ),
         .deregister(Deregister(node: "n", serviceID: "s", checkID: "c")),
         .updateCheck(UpdateCheck(node: "n", checkID: "c", status: .passing, output: "o")),
+        .changeService(ServiceCommandTests.registration),
         .reapTombstones(ReapTombstones(throughIndex: UInt64.max)),
         .admitMember(AdmitMember(least: 4, name: "n4", address: "h:8300", directoryID: "i")),
         .dismissMember(RemoveMember(node: 4)),

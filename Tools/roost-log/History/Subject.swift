@@ -144,7 +144,7 @@ struct EntryMatcher {
         case .consulSession(let id): needles = [id.bytes]
         case .service(let name), .node(let name):
             needles = [name.bytes]
-            kinds = [.register, .deregister, .updateCheck]
+            kinds = [.register, .deregister, .updateCheck, .changeService]
         }
         kinds += [.beginRestore, .finishRestore]
         self.kinds = Set(kinds.map(\.rawValue))
@@ -189,7 +189,7 @@ struct EntryMatcher {
     }
 
     private static let endsSessions: Set<CommandKind> = [
-        .destroyConsulSession, .register, .deregister, .updateCheck, .transaction,
+        .destroyConsulSession, .register, .deregister, .updateCheck, .changeService, .transaction,
     ]
 
     func wants(_ payload: RawSpan) -> Bool {

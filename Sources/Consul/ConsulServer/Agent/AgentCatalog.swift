@@ -85,7 +85,7 @@ struct AgentCatalog: AgentStore {
         let target = try AgentPlacement.target(for: service, client: client, on: loop)
         let id = service.definition().id
         var replaced = ReplacedEntries()
-        for place in Set([target.oldNode, target.server.node]).sorted() {
+        for place in [target.source?.place.node, target.place.node].compactMap(\.self) {
             let old = try loop.replica.read { view throws(StateError) in
                 try view.service(node: place, id: id)
             }

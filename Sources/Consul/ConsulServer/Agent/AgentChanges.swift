@@ -10,339 +10,198 @@ import StateMachine
 
 /// Turns a program's registrations, updates and deregistrations at this server into log commands.
 ///
-/// A service can move before a command is applied. So the last command of each change fails unless
-/// the service or check is still where it was found, and the request is then handled again. A
-/// change that would be too heavy with these conditions has none; see `ServiceMove.fits`.
+/// A service can move before its command is applied, so a `ChangeService` names the service's
+/// machine, and leaves the node to the applier.
 struct AgentChanges {
-    /// How often a request is handled again, before it fails.
-    private static let repeatsMax = 7
+    let request: Request
+    let loop: ConsulLoop
 
-    private let request: Request
-    private let loop: ConsulLoop
-
-    private var catalog: AgentCatalog { AgentCatalog(client: request.client, loop: loop) }
+    var catalog: AgentCatalog { AgentCatalog(client: request.client, loop: loop) }
 
     /// Returns the action that performs the change. The caller must have the newest state open.
-    static func action(
-        _ change: AgentChange,
-        for request: Request,
-        on loop: ConsulLoop
-    ) throws(StateError) -> HandlerAction {
-        var request = request.needing(change.ownersRights)
-        if request.owner == nil {
-            request.owner = try AgentPlacement.owner(of: change, client: request.client, on: loop)
+    /// - Parameter renewed: the check whose heartbeat went to the leader before the request waited.
+    func action(for change: AgentChange, renewed: CheckKey?) throws(StateError) -> HandlerAction {
+        if let action = try screen(change) { return action }
+        guard case .updateCheck(let old, let status, let output) = change else {
+            return try write(change)
         }
-        let changes = AgentChanges(request: request, loop: loop)
+        // The TTL counts from the response, however long the request has waited.
+        let key = CheckKey(node: old.node, check: old.id)
+        loop.replica.touch(check: key)
+        if let rescue = try AgentPlacement.rescue(of: old, on: loop) {
+            if rescue.service.hasProbes { loop.services.runChecks() }
+            return try write(change)
+        }
+        guard loop.services.outputs.hold(status, output, of: old, on: loop) else {
+            return try write(change)
+        }
+        return try recordHeartbeat(of: old, isConfirmed: !request.hasWaited || renewed == key)
+    }
+
+    /// The action for a change that needs no command, or cannot have one yet.
+    private func screen(_ change: AgentChange) throws(StateError) -> HandlerAction? {
+        switch change {
+        case .registerService(let body, _, _):
+            if let refusal = AgentCheckDefinition.refusal(of: body.checks, on: loop) {
+                return refusal
+            }
+            let id = body.definition().id
+            if try AgentPlacement.lacksServers(for: id, on: loop), loop.mayAwaitStart() {
+                return .wait(request, .consistent)
+            }
+            loop.warn(body.warnings)
+            loop.logger.debug("registering a service", metadata: ["id": "\(id)"])
+        case .registerCheck(let body, _, _):
+            if let refusal = AgentCheckDefinition.refusal(of: [body], on: loop) { return refusal }
+            loop.warn(body.warnings)
+        case .deregisterService(let service):
+            let id = service.definition.id
+            loop.logger.debug("deregistering a service", metadata: ["id": "\(id)"])
+        case .deregisterCheck, .updateCheck, .maintenance: break
+        }
+        return nil
+    }
+
+    /// Writes the unchanged check, if this leader or a later one needs to know of the heartbeat.
+    /// - Parameter isConfirmed: whether the leader is known to have it.
+    private func recordHeartbeat(of check: CheckDefinition, isConfirmed: Bool) throws(StateError)
+        -> HandlerAction
+    {
+        let timers = check.timers ?? StoredTimers()
+        let isDue =
+            loop.level >= .ten && check.hasTimers && !loop.status.isClusterOutOfSpace
+            && timers.needsRecord(ofHeartbeatFor: check, at: loop.replica.clock.wall())
+        guard isDue || !isConfirmed else { return .respond(.empty(200)) }
+        let next = request.then { (refusal: Refusal, _, _) throws(StateError) in
+            // The leader has the heartbeat, and a full disk must not make healthy services fail.
+            if case .diskFull = refusal { return .respond(.empty(200)) }
+            return .respond(OutcomeResponse.respond(refusal))
+        }
+        let unchanged = AgentChange.updateCheck(check, status: check.status, output: check.output)
+        return .attempt(try write(unchanged), otherwise: next)
+    }
+
+    // MARK: Commands
+
+    private func write(_ change: AgentChange) throws(StateError) -> HandlerAction {
+        guard loop.level >= .thirteen else { return try PlannedChanges.action(change, of: self) }
         switch change {
         case .registerService(let body, let replacesChecks, _):
-            return try changes.register(body, replacesChecks: replacesChecks)
-        case .registerCheck(let body, let service?, _): return try changes.add(body, to: service)
-        case .registerCheck(let body, nil, _): return try changes.addToNode(body)
+            return try register(body, replacesChecks: replacesChecks)
+        case .registerCheck(let body, let service?, _):
+            let check = definition(of: body, on: service.node, old: nil)
+            return try propose(.setCheck(check, .keepsResult), of: owner(of: service))
+        case .registerCheck(let body, nil, _): return try addToNode(body)
         case .deregisterService(let service):
-            loop.logger.debug(
-                "deregistering a service",
-                metadata: ["id": "\(service.definition.id)"]
-            )
-            let operations = [operation(.get, on: service), operation(.delete, on: service)]
-            return changes.propose([Transaction(operations).encode(request.commandHeader)])
-        case .deregisterCheck(let check): return changes.remove(check)
-        case .updateCheck(let check, let status, let output):
-            return try changes.update(check, status: status, output: output)
+            return try propose(.deregister(service.definition.id), of: owner(of: service))
+        case .deregisterCheck(let check):
+            return try propose(.removeCheck(check.id), of: owner(of: check))
+        case .updateCheck(let old, let status, let output):
+            let result = CheckDefinition(node: "", id: old.id, status: status, output: output)
+            return try propose(.updateCheck(result), of: owner(of: old))
         case .maintenance(let check, let isEnabled):
-            return try changes.setMaintenance(check, isEnabled: isEnabled)
-        }
-    }
-
-    private func propose(_ payloads: [[UInt8]]) -> HandlerAction {
-        guard request.repeatCount < Self.repeatsMax else { return .propose(payloads, .agentWrite) }
-        var again = request
-        again.repeatCount += 1
-        return .propose(payloads, .agentChange(again: again))
-    }
-
-    // MARK: Services
-
-    /// An operation that needs only the service's ID. A `get` fails if the service is not there.
-    private static func operation(_ verb: CatalogTransactionVerb, on service: ServiceRecord)
-        -> TransactionOperation
-    {
-        let named = ServiceDefinition(id: service.definition.id, name: service.definition.name)
-        return .service(verb, node: service.node, named, index: 0)
-    }
-
-    /// The service on this node, if there is another server to which it could move.
-    private func movable(_ id: ByteString, on node: ByteString) throws(StateError) -> ServiceRecord?
-    {
-        guard loop.status.servers.count > 1 || node != loop.place.node, loop.level >= .two else {
-            return nil
-        }
-        return try loop.replica.read { view throws(StateError) in
-            try view.service(node: node, id: id)
-        }
-    }
-
-    /// Whether a move of the service that is on its way could lack one of these checks.
-    private func moveMayLack(_ checks: [CheckDefinition], of service: ServiceRecord)
-        throws(StateError) -> Bool
-    {
-        try loop.replica.read { view throws(StateError) -> Bool in
-            for check in checks {
-                let stored = try view.check(node: service.node, id: check.id)
-                if ServiceMove.mayLack(stored, of: service) { return true }
-            }
-            return false
+            return try setMaintenance(check, isEnabled: isEnabled)
         }
     }
 
     private func register(_ body: ServiceBody, replacesChecks: Bool) throws(StateError)
         -> HandlerAction
     {
-        if let refusal = AgentCheckDefinition.refusal(of: body.checks, on: loop) { return refusal }
-        if try AgentPlacement.lacksServers(for: body.definition().id, on: loop),
-            loop.mayAwaitStart()
-        {
-            return .wait(request, .consistent)
-        }
-        loop.warn(body.warnings)
-        loop.logger.debug("registering a service", metadata: ["id": "\(body.definition().id)"])
-        return propose(try registration(of: body, replacesChecks: replacesChecks))
-    }
-
-    private func registration(of body: ServiceBody, replacesChecks: Bool) throws(StateError)
-        -> [[UInt8]]
-    {
-        let target = try AgentPlacement.target(for: body, client: request.client, on: loop)
-        let node = target.server.node
-        var service = body.definition().withTaggedAddresses
-        service.machine = target.storedMachine
-        var checks: [CheckDefinition] = []
-        for named in body.namedChecks(of: service.id) {
-            let old = try catalog.storedCheck(named.id, on: target.oldNode)
-            checks.append(definition(of: named, on: node, old: old, machine: target.storedMachine))
-        }
-        if node == loop.place.node, checks.contains(where: { $0.probe != nil }) {
-            loop.services.runChecks()
-        }
-        var owners = checks.map { WriteRight.check(node: node, id: $0.id) }
-        owners.append(.service(node: node, id: service.id))
-        let header = request.needing(owners).definitionHeader(loop)
-        var removed: [ByteString] = []
-        if replacesChecks {
-            let kept = Set(checks.map(\.id))
-            removed = try catalog.checks(on: target.oldNode, of: [service.id])
-                .filter { $0.serviceID == service.id && !kept.contains($0.id) }.map(\.id)
-        }
-        guard target.moves.isEmpty else {
-            var operations = target.moves
-            operations.append(.service(.set, node: node, service, index: 0))
-            for id in removed {
-                operations.append(.check(.delete, CheckDefinition(node: node, id: id), index: 0))
-            }
-            for check in checks { operations.append(.check(.set, check, index: 0)) }
-            let fitted = try loop.replica.read { view throws(StateError) in
-                try ServiceMove.fitted(operations, in: view)
-            }
-            return [Transaction(fitted).encode(header)]
-        }
-        let removals = removed.map { id in
-            let header = request.needing([.check(node: node, id: id)]).commandHeader
-            return Deregister(node: node, checkID: id).encode(header)
-        }
-        if let old = try movable(service.id, on: node),
-            let transaction = try replacement(of: old, by: service, checks)
-        {
-            return removals + [transaction.encode(header)]
-        }
-        var command = Register(node: try entry(of: node), skipNodeUpdate: true)
-        command.service = service
-        command.checks = checks
-        return removals + [command.encode(header)]
-    }
-
-    /// Registers a service again. After a move, a `Register` would make a second instance.
-    /// - Returns: nil if only a `Register` is light enough.
-    private func replacement(
-        of old: ServiceRecord,
-        by service: ServiceDefinition,
-        _ checks: [CheckDefinition]
-    ) throws(StateError) -> Transaction? {
-        var operations = [Self.operation(.get, on: old)]
-        if try moveMayLack(checks, of: old) {
-            operations += ServiceMove.rewriting(service, on: old.node)
-        } else {
-            operations.append(.service(.set, node: old.node, service, index: 0))
-        }
-        operations += checks.map { .check(.set, $0, index: 0) }
-        let fits = try loop.replica.read { view throws(StateError) in
-            try ServiceMove.fits(operations, in: view)
-        }
-        return fits ? Transaction(operations) : nil
-    }
-
-    /// The entry of a server's node, which identifies the node and is not updated.
-    private func entry(of node: ByteString) throws(StateError) -> NodeDefinition {
-        if node == loop.place.node { return SelfRegistration.node(loop.settings) }
-        let record = try loop.replica.read { view throws(StateError) in try view.node(node) }
-        return record?.definition ?? NodeDefinition(name: node)
-    }
-
-    // MARK: Checks
-
-    private func add(_ body: CheckBody, to service: ServiceRecord) throws(StateError)
-        -> HandlerAction
-    {
-        if let refusal = AgentCheckDefinition.refusal(of: [body], on: loop) { return refusal }
-        let node = service.node
-        guard
-            body.probe.arguments.isEmpty
-                || AgentCheckDefinition.mayPlaceCommands(onNode: node, on: loop)
-        else {
-            let text = "Until all servers are upgraded, register a command at its service's server"
-            return .respond(.text(500, "\(text), \(node)"))
-        }
-        loop.warn(body.warnings)
-        let old = try catalog.storedCheck(body.id, on: node)
-        let check = definition(of: body, on: node, old: old, machine: service.definition.machine)
-        return propose([registration(of: check)] + (try protection(of: check)))
-    }
-
-    /// The command that keeps a move from dropping a check that was added before it; none if no
-    /// move can. It is separate, so that concurrent additions do not make each other fail.
-    private func protection(of check: CheckDefinition) throws(StateError) -> [[UInt8]] {
-        guard !check.serviceID.bytes.isEmpty,
-            let service = try movable(check.serviceID, on: check.node),
-            try moveMayLack([check], of: service)
-        else { return [] }
-        let (definition, index) = (service.definition, service.modifyIndex)
-        let operations = ServiceMove.rewriting(definition, on: service.node, ifAt: index)
-        return [Transaction(operations).encode(header(for: check))]
-    }
-
-    /// Adds a check that has no service. It belongs to the node of the server that was asked.
-    private func addToNode(_ body: CheckBody) throws(StateError) -> HandlerAction {
-        if let refusal = AgentCheckDefinition.refusal(of: [body], on: loop) { return refusal }
-        let node = loop.place.node
-        loop.warn(body.warnings)
-        let old = try catalog.check(body.id)
-        let machine = loop.place.storedMachine(loop.machine(of: request.client))
-        let check = definition(of: body, on: node, old: old, machine: machine)
-        guard let old, old.node != node else { return propose([registration(of: check)]) }
-        if check.probe != nil { loop.services.runChecks() }
-        // A transaction does not create the node, which a new server may still lack.
-        let own = Register(node: try entry(of: node), skipNodeUpdate: true)
-        let replacement = Transaction(Self.removal(of: old) + [.check(.set, check, index: 0)])
-        let header = header(for: check, replacing: old)
-        return propose([own.encode(header), replacement.encode(header)])
-    }
-
-    /// Updates a TTL check. An unchanged status needs a log entry only to record the timers.
-    private func update(
-        _ old: CheckDefinition,
-        status: CheckStatus,
-        output: ByteString
-    ) throws(StateError) -> HandlerAction {
-        loop.replica.touch(check: CheckKey(node: old.node, check: old.id))
-        if old.node != loop.place.node {
-            var check = old
-            (check.status, check.output) = (status, output)
-            if let move = try AgentPlacement.rescue(check, on: loop) {
-                if ServiceMove.haveProbes(move.operations) { loop.services.runChecks() }
-                return propose([move.encode(request.definitionHeader(loop))])
-            }
-        }
-        if loop.services.outputs.hold(status, output, of: old, on: loop) {
-            return recordHeartbeat(of: old)
-        }
-        return write(old, status: status, output: output)
-    }
-
-    /// Writes the unchanged check, if a later leader needs to know of this heartbeat.
-    private func recordHeartbeat(of check: CheckDefinition) -> HandlerAction {
-        let timers = check.timers ?? StoredTimers()
-        guard loop.level >= .ten, check.hasTimers, !loop.status.isClusterOutOfSpace,
-            timers.needsRecord(ofHeartbeatFor: check, at: loop.replica.clock.wall())
-        else { return .respond(.empty(200)) }
-        let next = request.then { (refusal: Refusal, _, _) throws(StateError) in
-            // The leader has the heartbeat, and a full disk must not make healthy services fail.
-            if case .diskFull = refusal { return .respond(.empty(200)) }
-            return .respond(OutcomeResponse.respond(refusal))
-        }
-        return .attempt(write(check, status: check.status, output: check.output), otherwise: next)
-    }
-
-    private func write(_ old: CheckDefinition, status: CheckStatus, output: ByteString)
-        -> HandlerAction
-    {
-        let command = UpdateCheck(node: old.node, checkID: old.id, status: status, output: output)
-        return propose([command.encode(request.commandHeader)])
+        let service = body.definition().withTaggedAddresses
+        let registration = ServiceRegistration(
+            node: SelfRegistration.node(loop.settings),
+            service: service,
+            checks: body.namedChecks(of: service.id).map { definition(of: $0, on: "", old: nil) },
+            replacesChecks: replacesChecks
+        )
+        let owner = ServiceOwner(machine: loop.machine(of: request.client))
+        return try propose(.register(registration), of: owner)
     }
 
     private func setMaintenance(_ check: CheckDefinition, isEnabled: Bool) throws(StateError)
         -> HandlerAction
     {
         let exists = try catalog.storedCheck(check.id, on: check.node) != nil
-        guard isEnabled else { return exists ? remove(check) : .respond(.empty(200)) }
-        let payloads = (exists ? [] : [registration(of: check)]) + (try protection(of: check))
-        return payloads.isEmpty ? .respond(.empty(200)) : propose(payloads)
+        guard exists != isEnabled else { return .respond(.empty(200)) }
+        if isEnabled, check.serviceID.bytes.isEmpty {
+            return .propose([registration(ofNodeCheck: check)], .agentWrite)
+        }
+        let action: ChangeService.Action =
+            isEnabled ? .setCheck(check, .stays) : .removeCheck(check.id)
+        return try propose(action, of: owner(of: check))
     }
 
-    private func definition(
-        of body: CheckBody,
-        on node: ByteString,
-        old: CheckDefinition?,
-        machine: ByteString?
-    ) -> CheckDefinition {
+    /// Adds a check that has no service. It belongs to the node of the server that was asked, and
+    /// replaces the machine's check with that ID at another server.
+    private func addToNode(_ body: CheckBody) throws(StateError) -> HandlerAction {
+        let old = try catalog.check(body.id)
+        var check = definition(of: body, on: loop.place.node, old: old)
+        check.machine = loop.place.storedMachine(loop.machine(of: request.client))
+        var commands = [registration(ofNodeCheck: check)]
+        if let old, old.node != check.node {
+            commands.insert(try command(.removeCheck(old.id), of: owner(of: old)), at: 0)
+        }
+        return .propose(commands, .agentWrite)
+    }
+
+    private func registration(ofNodeCheck check: CheckDefinition) -> [UInt8] {
+        var command = Register(node: SelfRegistration.node(loop.settings), skipNodeUpdate: true)
+        command.checks = [check]
+        let request = request.needing([.check(node: check.node, id: check.id)])
+        return command.encode(request.definitionHeader(loop))
+    }
+
+    /// The check as a command writes it. This server may have to run it.
+    func definition(of body: CheckBody, on node: ByteString, old: CheckDefinition?)
+        -> CheckDefinition
+    {
         var check = AgentCheckDefinition.make(body, on: node, old: old, limits: loop.limits)
-        check.machine = machine
         if !body.probe.aliasNode.bytes.isEmpty {
             check.aliasReader = request.authorizer?.accessor ?? TokenDefinition.anonymous
         }
-        // Below level 10 only this restarts the TTL. Remove it when `ClusterLevel.oldest` is 10.
-        if loop.level < .ten, check.ttlMilliseconds > 0 {
-            loop.replica.touch(check: CheckKey(node: node, check: check.id))
-        }
+        if check.probe != nil { loop.services.runChecks() }
+        if body.probe.looksAtMachine, loop.level >= .thirteen { check.isBoundToMachine = true }
         return check.registered(at: loop.level)
     }
 
-    private func registration(of check: CheckDefinition) -> [UInt8] {
-        if check.probe != nil, check.node == loop.place.node { loop.services.runChecks() }
-        var command = Register(node: SelfRegistration.node(loop.settings), skipNodeUpdate: true)
-        command.checks = [check]
-        return command.encode(header(for: check))
+    private func owner(of service: ServiceRecord) throws(StateError) -> ServiceOwner {
+        try AgentPlacement.owner(of: service, on: loop)
     }
 
-    /// The header for commands that write the check.
-    private func header(for check: CheckDefinition, replacing old: CheckDefinition? = nil)
-        -> CommandHeader
+    private func owner(of check: CheckDefinition) throws(StateError) -> ServiceOwner {
+        try AgentPlacement.owner(of: check, on: loop)
+    }
+
+    private func command(_ action: ChangeService.Action, of owner: ServiceOwner) throws(StateError)
+        -> [UInt8]
     {
-        var owners = [WriteRight.check(node: check.node, id: check.id)]
-        if !check.serviceID.bytes.isEmpty {
-            owners.append(.service(node: check.node, id: check.serviceID))
+        let command = ChangeService(
+            action,
+            of: owner,
+            at: loop.place.forServices,
+            others: try AgentPlacement.others(on: loop),
+            acceptedAtMilliseconds: loop.replica.clock.wall().millisecondsSince1970
+        )
+        return command.encode(request.definitionHeader(loop))
+    }
+
+    private func propose(_ action: ChangeService.Action, of owner: ServiceOwner) throws(StateError)
+        -> HandlerAction
+    {
+        .propose([try command(action, of: owner)], .entry { outcome, _ in Self.response(outcome) })
+    }
+
+    private static func response(_ outcome: Outcome) -> Response {
+        guard case .consul(.failed(.transaction(let error))) = outcome else {
+            return OutcomeResponse.respond(outcome, .agentWrite)
         }
-        if let old { owners.append(.check(node: old.node, id: old.id)) }
-        return request.needing(owners).definitionHeader(loop)
-    }
-
-    private func remove(_ check: CheckDefinition) -> HandlerAction {
-        let header = request.needing([.check(node: check.node, id: check.id)]).commandHeader
-        return propose([Transaction(Self.removal(of: check)).encode(header)])
-    }
-
-    /// Unlike a `Deregister`, these operations fail if the check is not there.
-    private static func removal(of check: CheckDefinition) -> [TransactionOperation] {
-        let named = CheckDefinition(node: check.node, id: check.id)
-        return [.check(.get, named, index: 0), .check(.delete, named, index: 0)]
-    }
-}
-
-extension AgentChange {
-    /// The rights to the affected service or check, whose owner may change before the entry is
-    /// applied.
-    fileprivate var ownersRights: [WriteRight] {
-        switch self {
-        case .registerService, .registerCheck, .deregisterCheck, .maintenance: []
-        case .deregisterService(let old): [.service(node: old.node, id: old.definition.id)]
-        case .updateCheck(let check, _, _): [.check(node: check.node, id: check.id)]
+        switch error {
+        case .serviceMissing(_, let id): return .unknownService(id)
+        case .checkMissing(_, let id): return .unknownCheck(id)
+        case .checkStale(let node, let id, _):
+            let reason = "The service cannot move to \(node), which has another check \(id)"
+            return .text(500, "\(reason); deregister one of the two")
+        default: return OutcomeResponse.respond(outcome, .agentWrite)
         }
     }
 }

@@ -25,7 +25,9 @@ enum AgentHandler {
             decode: { (request: Request, loop: ConsulLoop) throws(Response) -> Input in
                 try decode(request, of: route, on: loop)
             },
-            handler: handle
+            handler: { input, request, loop throws(StateError) in
+                try handle(input, for: request, on: loop, renewed: nil)
+            }
         )
     }
 
@@ -72,10 +74,12 @@ enum AgentHandler {
         }
     }
 
+    /// - Parameter renewed: see `AgentChanges.action`.
     private static func handle(
         _ input: Input,
         for request: Request,
-        on loop: ConsulLoop
+        on loop: ConsulLoop,
+        renewed: CheckKey?
     ) throws(StateError) -> HandlerAction {
         guard input.call.isChange else { return try serve(input, for: request, on: loop) }
         if !loop.status.knowsLeader,
@@ -93,13 +97,32 @@ enum AgentHandler {
         // A change must see the leader's state. With a stale one, a check that has just become
         // critical would look unchanged, and no log entry would make it pass again.
         if let wait = request.wait(for: .leader, on: loop) {
-            return .attempt(wait, otherwise: next)
+            return .attempt(try renew(input, for: request, on: loop) ?? wait, otherwise: next)
         }
-        let action = try serve(input, for: request, on: loop)
+        let action = try serve(input, for: request, on: loop, renewed: renewed)
         guard case .attempt(let inner, let other) = action else {
             return .attempt(action, otherwise: next)
         }
         return .attempt(inner) { $0 == .noLeader ? next($0) : other($0) }
+    }
+
+    /// Sends a heartbeat to the leader ahead of the request's barrier, which then confirms it.
+    /// - Returns: the wait for that barrier; nil if the call is no heartbeat of a known check.
+    private static func renew(
+        _ input: Input,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction? {
+        guard case .updateCheck(let id, _, _) = input.call,
+            let check = try store(for: request, on: loop).check(id)
+        else { return nil }
+        let key = CheckKey(node: check.node, check: check.id)
+        loop.replica.touch(check: key)
+        var request = request
+        request.next = { request, loop throws(StateError) in
+            try handle(input, for: request, on: loop, renewed: key)
+        }
+        return .wait(request, .leader)
     }
 
     /// Keeps a change until there is a leader, as Consul's agent does. Returns nil unless it
@@ -111,7 +134,8 @@ enum AgentHandler {
     ) throws(StateError) -> HandlerAction? {
         let outcome = try store(for: request, on: loop).outcome(of: input.call, for: request.caller)
         guard case .change(let change) = outcome, !loop.isRetiring,
-            try AgentPlacement.isOfOwnMachine(change, client: request.client, on: loop)
+            try AgentPlacement.isOfOwnMachine(change, client: request.client, on: loop),
+            try !AgentPlacement.isRepeat(change, client: request.client, on: loop)
         else { return nil }
         return try keep(change, for: request, on: loop)
     }
@@ -119,7 +143,8 @@ enum AgentHandler {
     private static func serve(
         _ input: Input,
         for request: Request,
-        on loop: ConsulLoop
+        on loop: ConsulLoop,
+        renewed: CheckKey? = nil
     ) throws(StateError) -> HandlerAction {
         let catalog = store(for: request, on: loop)
         if let list = try catalog.list(of: input.call, for: request.caller) {
@@ -144,7 +169,8 @@ enum AgentHandler {
             }
             return QueryRequest(query: StateQuery(subject: subject), options: options)
                 .action(for: request)
-        case .change(let change): return try perform(change, for: request, on: loop)
+        case .change(let change):
+            return try perform(change, for: request, on: loop, renewed: renewed)
         case .operate(let operation): return try perform(operation, for: request, on: loop)
         }
     }
@@ -180,11 +206,18 @@ enum AgentHandler {
     private static func perform(
         _ change: AgentChange,
         for request: Request,
-        on loop: ConsulLoop
+        on loop: ConsulLoop,
+        renewed: CheckKey?
     ) throws(StateError) -> HandlerAction {
         if let name = change.serviceName { loop.notes.subject = (.service, name) }
+        if try AgentPlacement.isRepeat(change, client: request.client, on: loop) {
+            return .respond(.empty(200))
+        }
         guard loop.services.pending.concern(change), change.isOf(node: loop.place.node) else {
-            return try AgentChanges.action(change, for: request, on: loop)
+            return try AgentChanges(request: request, loop: loop).action(
+                for: change,
+                renewed: renewed
+            )
         }
         return try keep(change, for: request, on: loop)
     }

@@ -1,12 +1,13 @@
 import AgentAPI
 package import Bytes
+import Clocks
 import ConsulProtocol
 import IPAddresses
 import Listeners
-import LogCommands
+package import LogCommands
 package import NIOCore
 package import Replica
-import StateMachine
+package import StateMachine
 
 /// Decides which server's node an agent call refers to. Behind a load balancer, the calls of one
 /// program can reach any server.
@@ -17,7 +18,7 @@ import StateMachine
 ///
 /// When a server dies, the leader moves each of its services to a living server, together with the
 /// checks. If the program ran on the dead server's machine, the service moves only with the
-/// program's next heartbeat or registration.
+/// program's next heartbeat or registration. The rules of `ChangeService` choose the nodes.
 enum AgentPlacement {
     // MARK: Calls with an ID
 
@@ -73,7 +74,7 @@ enum AgentPlacement {
         let here = try record(loop.place.node)
         let machine = owner ?? loop.machine(of: client)
         if let here, stored(here) == loop.place.storedMachine(machine) { return here }
-        for server in try holders(on: loop) {
+        for server in try others(on: loop) {
             guard let there = try record(server.node),
                 stored(there) == server.storedMachine(machine)
             else {
@@ -84,41 +85,86 @@ enum AgentPlacement {
         return owner == nil ? here : nil
     }
 
-    /// The machine of the service or check that the change has found by its ID, if there is one.
-    static func owner(of change: AgentChange, client: ClientAddress, on loop: ConsulLoop)
-        throws(StateError) -> ByteString?
+    /// The owner of a service that a call has found.
+    static func owner(of service: ServiceRecord, on loop: ConsulLoop) throws(StateError)
+        -> ServiceOwner
     {
-        let found: (node: ByteString, machine: ByteString?)
+        let machine = try machine(storedAs: service.definition.machine, at: service.node, on: loop)
+        let address = service.definition.address
+        return ServiceOwner(machine: machine, node: service.node, address: address)
+    }
+
+    /// The owner of a check is that of its service, if it has one.
+    static func owner(of check: CheckDefinition, on loop: ConsulLoop) throws(StateError)
+        -> ServiceOwner
+    {
+        if let service = try service(of: check, on: loop) {
+            return try owner(of: service, on: loop)
+        }
+        let machine = try machine(storedAs: check.machine, at: check.node, on: loop)
+        return ServiceOwner(machine: machine, node: check.node)
+    }
+
+    private static func service(of check: CheckDefinition, on loop: ConsulLoop) throws(StateError)
+        -> ServiceRecord?
+    {
+        if check.serviceID.bytes.isEmpty { return nil }
+        return try loop.replica.read { view throws(StateError) in
+            try view.service(node: check.node, id: check.serviceID)
+        }
+    }
+
+    private static func machine(
+        storedAs stored: ByteString?,
+        at node: ByteString,
+        on loop: ConsulLoop
+    )
+        throws(StateError) -> ByteString
+    {
+        if let stored { return stored }
+        if node.equalsIgnoringCase(loop.place.node) { return loop.place.machine }
+        return try others(on: loop).first { $0.node.equalsIgnoringCase(node) }?.machine ?? ""
+    }
+
+    /// Whether the client's machine repeats a deregistration, and has now found another machine's
+    /// service or check. Other clients may remove that one, as operators do.
+    static func isRepeat(_ change: AgentChange, client: ClientAddress, on loop: ConsulLoop)
+        throws(StateError) -> Bool
+    {
+        let (found, items): (ServiceOwner, [Deregistered])
         switch change {
-        case .registerService, .registerCheck(_, nil, _): return nil
-        case .registerCheck(_, let service?, _), .deregisterService(let service):
-            found = (service.node, service.definition.machine)
-        case .deregisterCheck(let check), .updateCheck(let check, _, _):
-            found = (check.node, check.machine)
-        case .maintenance(let check, _):
-            guard !check.serviceID.bytes.isEmpty,
-                let service = try service(check.serviceID, for: client, on: loop)
-            else { return nil }
-            found = (service.node, service.definition.machine)
+        case .deregisterService(let service):
+            (found, items) = (try owner(of: service, on: loop), [.service(service.definition.id)])
+        case .deregisterCheck(let check):
+            found = try owner(of: check, on: loop)
+            items = [.check(check.id), .service(check.serviceID)]
+        case .registerService, .registerCheck, .updateCheck, .maintenance: return false
         }
-        // At other servers, only the client's machine's records are found.
-        guard found.node.equalsIgnoringCase(loop.place.node) else {
-            return loop.machine(of: client)
+        let machine = loop.machine(of: client)
+        guard found.machine != machine else { return false }
+        let now = loop.replica.clock.wall().millisecondsSince1970
+        return try loop.replica.read { view throws(StateError) -> Bool in
+            for item in items
+            where try view.remembers(item, of: machine, unlike: found.address, at: now) {
+                return true
+            }
+            return false
         }
-        return loop.place.machine(storedAs: found.machine)
     }
 
     /// The other servers that may have services. Those of a member that has left Raft's membership
     /// move only afterwards, so it counts too, unless an agent has taken its name.
-    private static func holders(on loop: ConsulLoop) throws(StateError) -> [ServerPlace] {
-        try loop.replica.read { view throws(StateError) -> [ServerPlace] in
-            var places = loop.otherPlaces
+    static func others(on loop: ConsulLoop) throws(StateError) -> [ServicePlace] {
+        try loop.replica.read { view throws(StateError) -> [ServicePlace] in
+            var places = loop.otherPlaces.map(\.forServices)
             for member in try view.members where !member.name.bytes.isEmpty {
                 guard !member.name.equalsIgnoringCase(loop.place.node),
                     !places.contains(where: { $0.node.equalsIgnoringCase(member.name) }),
                     try AgentMembership.agent(member.name, in: view) == nil
                 else { continue }
-                places.append(ServerPlace(member))
+                var place = ServerPlace(member).forServices
+                place.isMember = false
+                places.append(place)
             }
             return places
         }
@@ -126,70 +172,20 @@ enum AgentPlacement {
 
     // MARK: Registrations
 
-    /// Where a service is registered.
-    struct Target {
-        let server: ServerPlace
-        let machine: ByteString
-        /// The node on which the service and its checks are now; for a new service, that of
-        /// `server`.
-        let oldNode: ByteString
-        /// The operations that move the service and its checks to `server`.
-        var moves: [TransactionOperation] = []
-
-        /// The machine, as the service stores it.
-        var storedMachine: ByteString? { server.storedMachine(machine) }
-    }
-
-    /// Chooses the server for a registration. A service stays where its machine has registered it,
-    /// unless that server is dead or the program runs on this server's machine.
+    /// Where the registration would put its service, if it were applied to the present state.
     static func target(
         for body: ServiceBody,
         client: ClientAddress,
         on loop: ConsulLoop
-    ) throws(StateError) -> Target {
-        let own = loop.place
-        let machine = loop.machine(of: client)
-        let here = Target(server: own, machine: machine, oldNode: own.node)
-        let holders = try holders(on: loop)
-        guard !holders.isEmpty else { return here }
-        let service = body.definition()
-        let isMachineLocal = body.checks.contains { $0.probe.looksAtMachine }
-        let others = loop.otherPlaces
-        return try loop.replica.read { view throws(StateError) -> Target in
-            let taken = try view.service(node: own.node, id: service.id)?.definition
-            if let taken,
-                taken.machine == own.storedMachine(machine) || taken.hasAddress(of: service)
-            {
-                return here
-            }
-            let known = try find(service, of: machine, at: holders, in: view)
-            let isElsewhere = taken != nil || !own.isHome(of: machine, unlike: known?.server)
-            if let known, !isMachineLocal, isElsewhere,
-                try ServiceMove.isAlive(known.server, in: view)
-            {
-                return Target(server: known.server, machine: machine, oldNode: known.server.node)
-            }
-            var server = own
-            if taken != nil, !isMachineLocal {
-                // Another machine's service has this ID here, so try the other servers. If the ID
-                // is taken everywhere, replace that service, as a Consul agent would.
-                server = try ServiceMove.free(for: service.id, among: others, in: view) ?? own
-            }
-            guard let known, server != own || taken == nil,
-                try mayMove(known.record, to: server, on: loop, in: view)
-            else {
-                return Target(server: server, machine: machine, oldNode: server.node)
-            }
-            return Target(
-                server: server,
-                machine: machine,
-                oldNode: known.server.node,
-                moves: try ServiceMove.operations(
-                    known.record,
-                    from: known.server,
-                    to: server,
-                    in: view
-                )
+    ) throws(StateError) -> ServiceTarget {
+        let others = try others(on: loop)
+        return try loop.replica.read { view throws(StateError) in
+            try view.target(
+                for: body.definition(),
+                of: loop.machine(of: client),
+                isBound: body.checks.contains { $0.probe.looksAtMachine },
+                at: loop.place.forServices,
+                others: others
             )
         }
     }
@@ -208,35 +204,6 @@ enum AgentPlacement {
         }
     }
 
-    /// The machine's service with this ID at another server. Behind a proxy that hides the clients'
-    /// addresses, only the services' own addresses tell machines apart.
-    private static func find(
-        _ service: ServiceDefinition,
-        of machine: ByteString,
-        at servers: [ServerPlace],
-        in view: borrowing StateView
-    ) throws(StateError) -> (server: ServerPlace, record: ServiceRecord)? {
-        for server in servers {
-            guard let found = try view.service(node: server.node, id: service.id),
-                found.definition.machine == server.storedMachine(machine),
-                found.definition.address.bytes.isEmpty || service.address.bytes.isEmpty
-                    || found.definition.hasAddress(of: service)
-            else { continue }
-            return (server, found)
-        }
-        return nil
-    }
-
-    private static func mayMove(
-        _ service: ServiceRecord,
-        to server: ServerPlace,
-        on loop: ConsulLoop,
-        in view: borrowing StateView
-    ) throws(StateError) -> Bool {
-        if AgentCheckDefinition.mayPlaceCommands(onNode: server.node, on: loop) { return true }
-        return try !view.checks(of: service).contains(where: \.definition.hasCommand)
-    }
-
     /// Whether the change concerns this server's node, and a program on this server's machine.
     static func isOfOwnMachine(
         _ change: AgentChange,
@@ -248,7 +215,8 @@ enum AgentPlacement {
         switch change {
         case .registerService(let body, _, _):
             let target = try target(for: body, client: client, on: loop)
-            guard target.server == own, target.oldNode == own.node, own.isOwn(target.storedMachine)
+            guard target.place == own.forServices, target.source == nil,
+                own.isOwn(own.storedMachine(loop.machine(of: client)))
             else { return false }
             // A new service could replace another machine's, of which this server has not heard.
             let old = try service(body.definition().id, for: client, on: loop)
@@ -268,28 +236,40 @@ enum AgentPlacement {
 
     // MARK: Heartbeats
 
-    /// A transaction that updates the check and moves its service away from a dead server. Returns
-    /// nil if the service should stay.
-    static func rescue(
-        _ check: CheckDefinition,
-        on loop: ConsulLoop
-    ) throws(StateError) -> Transaction? {
-        guard !check.serviceID.bytes.isEmpty,
-            let old = try holders(on: loop).first(where: { $0.node == check.node })
-        else { return nil }
-        return try loop.replica.read { view throws(StateError) -> Transaction? in
-            if try ServiceMove.isAlive(old, in: view) { return nil }
-            let places = [loop.place] + loop.otherPlaces
-            guard let service = try view.service(node: old.node, id: check.serviceID),
-                let new = try ServiceMove.free(for: check.serviceID, among: places, in: view),
-                try mayMove(service, to: new, on: loop, in: view)
-            else { return nil }
-            var operations = try ServiceMove.operations(service, from: old, to: new, in: view)
-            let renewed = check.renewed(by: .heartbeat(ageMilliseconds: 0), at: loop.level)
-            operations.append(.check(.set, renewed.moved(from: old, to: new), index: 0))
-            return Transaction(try ServiceMove.fitted(operations, in: view))
+    /// The check's service and its next node, if a heartbeat moves it away from a dead server.
+    static func rescue(of check: CheckDefinition, on loop: ConsulLoop) throws(StateError)
+        -> (service: MovableService, from: ServicePlace)?
+    {
+        guard check.node != loop.place.node, !check.serviceID.bytes.isEmpty else { return nil }
+        let isAlive = try loop.replica.read { view throws(StateError) in
+            try view.isAlive(server: check.node)
         }
+        if isAlive { return nil }
+        let others = try others(on: loop)
+        guard let old = others.first(where: { $0.node == check.node }),
+            let service = try service(of: check, on: loop)
+        else { return nil }
+        let movable = try loop.replica.read { view throws(StateError) -> MovableService? in
+            let places = [loop.place.forServices] + others
+            guard let refuge = try view.refuge(for: service, among: places) else { return nil }
+            return MovableService(
+                service: service,
+                checks: try view.checks(of: service),
+                refuge: refuge
+            )
+        }
+        return movable.map { ($0, old) }
     }
+}
+
+/// A service of a dead server that another server can take.
+package struct MovableService {
+    package let service: ServiceRecord
+    package let checks: [CheckRecord]
+    let refuge: ServicePlace
+
+    /// Whether its new server has to run checks for it.
+    package var hasProbes: Bool { checks.contains { $0.definition.probe != nil } }
 }
 
 /// A server, as a place for services.
@@ -333,18 +313,31 @@ package struct ServerPlace: Equatable, Sendable {
     /// Whether the machine that a service of this node stores is the server's own.
     func isOwn(_ stored: ByteString?) -> Bool { stored.map(addresses.contains) ?? true }
 
-    /// The form in which this node's services store a machine. The server's own machine is the
-    /// usual case, and is stored as nil.
-    func storedMachine(_ machine: ByteString) -> ByteString? {
-        machine == self.machine ? nil : machine
-    }
+    /// The forms in which programs on the server's machine can be known.
+    var ownMachines: [ByteString] { [machine] + addresses }
 
-    /// The machine that a service of this node stores as `stored`.
-    func machine(storedAs stored: ByteString?) -> ByteString { stored ?? machine }
+    package var forServices: ServicePlace { ServicePlace(node: node, machine: machine) }
 
-    /// Whether the machine's programs belong here, and not to the other server.
-    fileprivate func isHome(of machine: ByteString, unlike other: ServerPlace?) -> Bool {
-        machine == self.machine && other?.machine != machine
+    func storedMachine(_ machine: ByteString) -> ByteString? { forServices.storedMachine(machine) }
+
+    /// The services that leave this server when it is dead. One whose program ran on its machine
+    /// stays, unless another server runs on that machine.
+    package func movableServices(to others: [ServicePlace], in view: borrowing StateView)
+        throws(StateError) -> [MovableService]
+    {
+        let isMachineAlive = others.contains { $0.machine == machine }
+        var movable: [MovableService] = []
+        let services = try view.services(node: node)
+        let all = try view.checks(node: node, services: services.map(\.definition.id))
+        for service in services where service.definition.id != AgentHandler.ownService {
+            let checks = all.of(service: service.definition.id)
+            guard isMachineAlive || !isOwn(service.definition.machine),
+                !checks.contains(where: \.definition.looksAtMachine),
+                let refuge = try view.refuge(for: service, among: others)
+            else { continue }
+            movable.append(MovableService(service: service, checks: checks, refuge: refuge))
+        }
+        return movable
     }
 }
 
@@ -361,33 +354,5 @@ extension ClientAddress {
     /// Whether this is 127.0.0.1 or ::1, the usual source address of programs on this machine.
     package var isLoopback: Bool {
         ip == .v4(0x7f00_0001) || ip == .v6(high: 0, low: 1)
-    }
-}
-
-extension ServiceDefinition {
-    /// Field 20: the machine that registered the service, see `ServerPlace.storedMachine`.
-    var machine: ByteString? {
-        get { optional[20] }
-        set { optional[20] = newValue }
-    }
-
-    /// Whether both name the same address.
-    fileprivate func hasAddress(of other: ServiceDefinition) -> Bool {
-        !address.bytes.isEmpty && address == other.address
-    }
-}
-
-extension CheckDefinition {
-    /// Field 20: the machine that registered the check; see `ServerPlace.storedMachine`.
-    var machine: ByteString? {
-        get { optional[20] }
-        set { optional[20] = newValue }
-    }
-
-    func moved(from old: ServerPlace, to new: ServerPlace) -> CheckDefinition {
-        var moved = self
-        moved.node = new.node
-        moved.machine = new.storedMachine(old.machine(storedAs: machine))
-        return moved
     }
 }

@@ -110,7 +110,7 @@ enum AgentMembership {
             // died unnoticed, so a request for it gets an error that makes the client retry.
             if server.node == loop.place.node { return .respond(.empty(200)) }
             let isAlive = try loop.replica.read { view throws(StateError) in
-                try ServiceMove.isAlive(server, in: view)
+                try view.isAlive(server: server.node)
             }
             if isAlive { return .respond(.text(409, "\(server.node) is a server and alive")) }
             return release(server.node, for: request, on: loop)

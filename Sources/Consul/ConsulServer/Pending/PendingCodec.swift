@@ -6,7 +6,8 @@ import LogCommands
 ///
 /// ```
 /// version UInt8 = 1; then for each change:
-/// secret: varint, bytes; a heartbeat's expiry or 0: Int64; command: varint, bytes
+/// secret: varint, bytes; a heartbeat's expiry, or else `acceptedAt`: Int64;
+/// command: varint, bytes
 /// ```
 extension PendingEntries {
     private static let version: UInt8 = 1
@@ -14,9 +15,9 @@ extension PendingEntries {
     var encoded: [UInt8] {
         var writer = ByteWriter()
         writer.integer(Self.version)
-        func add(_ command: Command, secret: ByteString, expiresAt: WallTime = .zero) {
+        func add(_ command: Command, secret: ByteString, time: WallTime) {
             writer.varBytes(secret.bytes)
-            writer.integer(expiresAt.millisecondsSince1970)
+            writer.integer(time.millisecondsSince1970)
             writer.varBytes(command.encode(CommandHeader(level: .two)))
         }
         let node = NodeDefinition(name: "")
@@ -25,14 +26,14 @@ extension PendingEntries {
                 Command.register(Register(node: node, service: $0))
             }
             let removal = Command.deregister(Deregister(node: "", serviceID: entry.id))
-            add(registration ?? removal, secret: entry.secret)
+            add(registration ?? removal, secret: entry.secret, time: entry.acceptedAt)
         }
         for entry in checks.inOrder {
             let registration = entry.value.map {
                 Command.register(Register(node: node, checks: [$0]))
             }
             let removal = Command.deregister(Deregister(node: "", checkID: entry.id))
-            add(registration ?? removal, secret: entry.secret)
+            add(registration ?? removal, secret: entry.secret, time: entry.acceptedAt)
         }
         for entry in heartbeats.inOrder {
             guard let last = entry.value else { continue }
@@ -42,7 +43,7 @@ extension PendingEntries {
                 status: last.status,
                 output: last.output
             )
-            add(.updateCheck(update), secret: entry.secret, expiresAt: last.expiresAt)
+            add(.updateCheck(update), secret: entry.secret, time: last.expiresAt)
         }
         return writer.bytes
     }
@@ -55,31 +56,46 @@ extension PendingEntries {
             guard try reader.integer() == Self.version else { return nil }
             while !reader.isAtEnd {
                 let secret = ByteString(copying: try reader.varBytes())
-                let expiresAt = WallTime(millisecondsSince1970: try reader.integer())
+                let time = WallTime(millisecondsSince1970: try reader.integer())
                 let command = try Command.decode(try reader.varBytes()).command
-                guard add(command, secret: secret, expiresAt: expiresAt) else { return nil }
+                guard add(command, secret: secret, time: time) else { return nil }
             }
         } catch { return nil }
     }
 
-    private mutating func add(_ command: Command, secret: ByteString, expiresAt: WallTime) -> Bool {
+    private mutating func add(_ command: Command, secret: ByteString, time: WallTime) -> Bool {
         switch command {
         case .register(let found):
             if let new = found.service {
-                services[new.id.lowercased] = Entry(id: new.id, value: new, secret: secret)
+                services[new.id.lowercased] = Entry(
+                    id: new.id,
+                    value: new,
+                    secret: secret,
+                    acceptedAt: time
+                )
             }
             for new in found.checks {
-                checks[new.id.lowercased] = Entry(id: new.id, value: new, secret: secret)
+                checks[new.id.lowercased] = Entry(
+                    id: new.id,
+                    value: new,
+                    secret: secret,
+                    acceptedAt: time
+                )
             }
         case .deregister(let gone) where gone.serviceID.bytes.isEmpty:
-            checks[gone.checkID.lowercased] = Entry(id: gone.checkID, value: nil, secret: secret)
+            checks[gone.checkID.lowercased] = Entry(
+                id: gone.checkID,
+                value: nil,
+                secret: secret,
+                acceptedAt: time
+            )
             return !gone.checkID.bytes.isEmpty
         case .deregister(let gone):
             let id = gone.serviceID
-            services[id.lowercased] = Entry(id: id, value: nil, secret: secret)
+            services[id.lowercased] = Entry(id: id, value: nil, secret: secret, acceptedAt: time)
         case .updateCheck(let update):
             let id = update.checkID
-            let last = Heartbeat(status: update.status, output: update.output, expiresAt: expiresAt)
+            let last = Heartbeat(status: update.status, output: update.output, expiresAt: time)
             heartbeats[id.lowercased] = Entry(id: id, value: last, secret: secret)
         default: return false
         }

@@ -13,6 +13,8 @@ struct PendingEntries: Equatable, Sendable {
         var value: Value?
         /// The secret of the client's token. Its rights are checked again once there is a cluster.
         let secret: ByteString
+        /// When a service was registered or deregistered, or a check deregistered; 0 if unknown.
+        var acceptedAt = WallTime.zero
     }
 
     /// The last heartbeat of a TTL check.
@@ -30,7 +32,7 @@ struct PendingEntries: Equatable, Sendable {
     /// Who makes a change.
     struct Author {
         let secret: ByteString
-        /// See `ServerPlace.storedMachine`.
+        /// See `ServicePlace.storedMachine`.
         let machine: ByteString?
     }
 
@@ -72,26 +74,36 @@ struct PendingEntries: Equatable, Sendable {
             service.machine = author.machine
             let named = body.namedChecks(of: service.id)
             if replacesChecks { try removeChecks(of: service.id, by: author, in: store) }
-            set(service, id: service.id, by: author)
+            set(service, id: service.id, by: author, at: store.wallTime)
             for check in named { try register(check, of: service, by: author, in: store) }
         case .registerCheck(let body, let service, _):
             try register(body, of: service?.definition, by: author, in: store)
         case .deregisterService(let service):
             try removeChecks(of: service.definition.id, by: author, in: store)
-            set(nil, id: service.definition.id, by: author)
-        case .deregisterCheck(let check): remove(check: check.id, by: author)
+            set(nil, id: service.definition.id, by: author, at: store.wallTime)
+        case .deregisterCheck(let check): remove(check: check.id, by: author, at: store.wallTime)
         case .updateCheck(var check, let status, let output):
             (check.status, check.output) = (status, output)
             renew(check, by: author, now: store.wallTime)
         case .maintenance(let check, let isEnabled):
             guard try isEnabled != (store.check(check.id)?.node == store.node) else { return }
-            guard isEnabled else { return remove(check: check.id, by: author) }
+            guard isEnabled else { return remove(check: check.id, by: author, at: store.wallTime) }
             checks[check.id.lowercased] = Entry(id: check.id, value: check, secret: author.secret)
         }
     }
 
-    private mutating func set(_ service: ServiceDefinition?, id: ByteString, by author: Author) {
-        services[id.lowercased] = Entry(id: id, value: service, secret: author.secret)
+    private mutating func set(
+        _ service: ServiceDefinition?,
+        id: ByteString,
+        by author: Author,
+        at now: WallTime
+    ) {
+        services[id.lowercased] = Entry(
+            id: id,
+            value: service,
+            secret: author.secret,
+            acceptedAt: now
+        )
     }
 
     private mutating func register<Store: AgentStore>(
@@ -121,8 +133,8 @@ struct PendingEntries: Equatable, Sendable {
         )
     }
 
-    private mutating func remove(check id: ByteString, by author: Author) {
-        checks[id.lowercased] = Entry(id: id, value: nil, secret: author.secret)
+    private mutating func remove(check id: ByteString, by author: Author, at now: WallTime) {
+        checks[id.lowercased] = Entry(id: id, value: nil, secret: author.secret, acceptedAt: now)
         heartbeats[id.lowercased] = nil
     }
 
@@ -133,7 +145,7 @@ struct PendingEntries: Equatable, Sendable {
     ) throws(Store.Failure) {
         for check in try store.checks(on: store.node, of: [service])
         where check.serviceID == service {
-            remove(check: check.id, by: author)
+            remove(check: check.id, by: author, at: store.wallTime)
         }
     }
 

@@ -112,6 +112,8 @@ public enum ConsulOutcome: Equatable, Sendable {
     case registered
     case deregistered
     case checkUpdated
+    /// A rescue has moved or passed over this many of its services. The others need another entry.
+    case rescued(count: Int)
     case reaped(count: Int)
     /// The token as it is now, also after a bootstrap.
     indirect case token(TokenRecord)

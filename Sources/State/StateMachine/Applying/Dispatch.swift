@@ -1,4 +1,5 @@
 internal import Bytes
+internal import ConsulACL
 internal import LogCommands
 
 extension ApplyTransaction {
@@ -19,6 +20,9 @@ extension ApplyTransaction {
         guard let permit = entry.header.permit else { return try applyBody(kind, &reader) }
         switch try decide(permit) {
         case .denied(let error): return .consul(.failed(.token(error)))
+        case .allowed(let rights) where kind == .changeService:
+            beginWork()
+            return try applyRare(kind, &reader, with: rights)
         case .allowed(let rights):
             let outcome = try applyBody(kind, &reader)
             guard case .consul(.transaction(var transaction)) = outcome else { return outcome }
@@ -58,10 +62,12 @@ extension ApplyTransaction {
     }
 
     /// Applies the less frequent commands, which are decoded as a whole.
+    /// - Parameter rights: the token's, for a rule that finds out itself which rights it needs.
     @_lifetime(reader: copy reader)
     private mutating func applyRare(
         _ kind: CommandKind,
-        _ reader: inout SpanReader
+        _ reader: inout SpanReader,
+        with rights: Rights? = nil
     ) throws(StateError) -> Outcome {
         let command: Command
         do throws(CommandError) {
@@ -83,6 +89,7 @@ extension ApplyTransaction {
         case .register(let command): return .consul(try apply(command))
         case .deregister(let command): return .consul(try apply(command))
         case .updateCheck(let command): return .consul(try apply(command))
+        case .changeService(let command): return .consul(try apply(command, with: rights))
         case .reapTombstones(let command): return .consul(try apply(command))
         case .initializeTokens(let command): return .consul(try apply(command))
         case .bootstrapTokens(let command): return .consul(try apply(command))

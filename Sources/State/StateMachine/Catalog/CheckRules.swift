@@ -39,7 +39,8 @@ extension ApplyTransaction {
         return nil
     }
 
-    private mutating func writeCheck(_ given: CheckDefinition) throws(StateError) {
+    /// Writes the check as it is given. Its node and its service must exist.
+    mutating func writeCheck(_ given: CheckDefinition) throws(StateError) {
         invariant(!given.status.text.bytes.isEmpty, "a stored check has a status")
         let old = try view.check(node: given.node, id: given.id)
         // Lower levels keep no timers. Remove the test when `ClusterLevel.oldest` is 10.
@@ -142,14 +143,18 @@ extension ApplyTransaction {
     }
 
     /// Removes a check, and ends the sessions that depend on it.
-    mutating func removeCheck(node: ByteString, id: ByteString) throws(StateError) {
+    /// - Parameter touchesOwner: false if the caller updates the index of the check's service,
+    ///   which spares reading that service for each of its checks.
+    mutating func removeCheck(node: ByteString, id: ByteString, touchesOwner: Bool = true)
+        throws(StateError)
+    {
         guard let check = try view.check(node: node, id: id) else { return }
         let key = CatalogKey(CatalogKey.check, node, id)
         try delete(key.span, in: tables.catalog)
         try reindex(from: check, to: nil)
         try removeReference(check.definition)
         try touch(check.definition, isRemoved: true)
-        try touchOwner(of: check.definition)
+        if touchesOwner { try touchOwner(of: check.definition) }
         try endSessions(under: CatalogKey(CatalogKey.check, node, id))
     }
 

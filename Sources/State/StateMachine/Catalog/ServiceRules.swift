@@ -50,7 +50,12 @@ extension ApplyTransaction {
         recorder?.catalog.touch(instance: service.definition.id, node: node, was: service)
         checks.begin(service: service.definition.id, in: tables)
         while let check = try checks.next(in: view) {
-            try removeCheck(node: node, id: check.definition.id)
+            let id = check.definition.id
+            try removeCheck(node: node, id: id, touchesOwner: summary.level < .thirteen)
+        }
+        if summary.level >= .thirteen {
+            let stamp = CatalogKey(CatalogKey.registration, node, service.definition.id)
+            try delete(stamp.span, in: tables.catalog)
         }
         let key = CatalogKey(CatalogKey.service, node, service.definition.id)
         try delete(key.span, in: tables.catalog)

@@ -25,6 +25,11 @@ internal import LogCommands
 /// ```
 /// "f" node, SESSION NAME, "c" or "p", check id   -      "F" node, SESSION NAME, "c" or "p"   Tally
 /// ```
+/// From level 13 on, it has the `ServiceStamp`s of changes at servers:
+/// ```
+/// "r" node, service id                              the last registration
+/// "d" period UInt64, MACHINE, "s" or "c", id        a recent deregistration (`Deregistered`)
+/// ```
 /// Names compare without regard to ASCII case, as in Consul's indexes; those in capitals keep
 /// theirs. A 00 in a name is written as 00 FF. A name of more than 119 bytes is written as its
 /// first 88 and its SHA-256, so four names fit a key. An address is in hexadecimal digits.
@@ -39,6 +44,8 @@ struct CatalogKey: ~Copyable {
     static let nodeIndex = UInt8(ascii: "y")
     static let session = UInt8(ascii: "i")
     static let failedCheck = UInt8(ascii: "q")
+    static let registration = UInt8(ascii: "r")
+    static let deregistration = UInt8(ascii: "d")
 
     static let instanceCheck = UInt8(ascii: "k")
     static let checkStatus = UInt8(ascii: "t")

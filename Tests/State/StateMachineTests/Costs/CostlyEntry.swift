@@ -45,6 +45,7 @@ struct CostlyEntry {
         case .register: linear(.register(.init(node: .init(name: "N1"))), in: .catalog)
         case .deregister: deregistrations
         case .updateCheck: linear(.updateCheck(agentFailure), in: .catalog)
+        case .changeService: serviceChanges
         case .reapTombstones: linear(.reapTombstones(.init(throughIndex: .max)), in: .tombstones)
         case .initializeTokens: logins(.initializeTokens(.init(accessor: "i", secret: "j")))
         case .bootstrapTokens: logins(.bootstrapTokens(.init(token: token, resetIndex: 0)))
@@ -126,6 +127,30 @@ struct CostlyEntry {
     private static var deregistrations: [CostlyEntry] {
         let (node, service) = (Deregister(node: "n1"), Deregister(node: "n1", serviceID: "web"))
         return linear(.deregister(node), .deregister(service), in: .catalog)
+    }
+
+    /// A move to a new node that keeps the checks, one that replaces them, and a deregistration.
+    private static var serviceChanges: [CostlyEntry] {
+        var script = CheckDefinition(node: "", id: "script", status: .passing)
+        script.isBoundToMachine = true
+        let moves = [false, true].map { replacesChecks in
+            let registration = ServiceRegistration(
+                node: NodeDefinition(name: "n2"),
+                service: ServiceDefinition(id: "web", name: "web"),
+                checks: [script],
+                replacesChecks: replacesChecks
+            )
+            return ChangeService.Action.register(registration)
+        }
+        return (moves + [.deregister("web")]).flatMap { action in
+            let command = ChangeService(
+                action,
+                of: ServiceOwner(machine: "m1"),
+                at: ServicePlace(node: "n2", machine: "m2"),
+                others: [ServicePlace(node: "n1", machine: "m1")]
+            )
+            return linear(.changeService(command), in: .catalog)
+        }
     }
 
     /// A restore that begins drops the pieces of one that has stalled.

@@ -2,15 +2,16 @@ import Bytes
 package import LogCommands
 package import StateMachine
 
-/// Moves services between the catalog nodes of servers; see `AgentPlacement`.
+/// Moves services between the catalog nodes of servers in a cluster below level 13, by conditional
+/// transactions.
 package enum ServiceMove {
     /// Moves a service with all of its checks. Fails as a whole if the service or one of these
     /// checks changed since it was read, or if an ID is taken at the new place. For a check that
     /// was added meanwhile, see `rewriting`. The whole transaction has to pass through `fitted`.
     static func operations(
         _ service: ServiceRecord,
-        from old: ServerPlace,
-        to new: ServerPlace,
+        from old: ServicePlace,
+        to new: ServicePlace,
         in view: borrowing StateView
     ) throws(StateError) -> [TransactionOperation] {
         operations(service, checks: try view.checks(of: service), from: old, to: new)
@@ -19,11 +20,10 @@ package enum ServiceMove {
     private static func operations(
         _ service: ServiceRecord,
         checks: [CheckRecord],
-        from old: ServerPlace,
-        to new: ServerPlace
+        from old: ServicePlace,
+        to new: ServicePlace
     ) -> [TransactionOperation] {
-        var moved = service.definition
-        moved.machine = new.storedMachine(old.machine(storedAs: moved.machine))
+        let moved = service.definition.moved(from: old, to: new)
         var operations = checks.map { check -> TransactionOperation in
             var stored = CheckDefinition(node: old.node, id: check.definition.id)
             // A heartbeat that changes only the timers leaves the index alone.
@@ -111,60 +111,17 @@ package enum ServiceMove {
         }
     }
 
-    /// Whether a server is alive, as the leader sees it.
-    static func isAlive(
-        _ server: ServerPlace,
-        in view: borrowing StateView
-    ) throws(StateError) -> Bool {
-        let check = try view.check(node: server.node, id: CheckDefinition.ofAgent)
-        return check.map { $0.definition.status != .critical } ?? false
-    }
-
-    /// The first server that is alive and has no service with this ID.
-    static func free(
-        for id: ByteString,
-        among servers: [ServerPlace],
-        in view: borrowing StateView
-    ) throws(StateError) -> ServerPlace? {
-        for server in servers {
-            guard try isAlive(server, in: view), try view.service(node: server.node, id: id) == nil
-            else { continue }
-            return server
-        }
-        return nil
-    }
-
-    /// Moves the services of a dead server to other servers. A service whose program ran on the
-    /// dead server's machine stays, unless another server runs on that machine.
-    /// - Parameter others: the other servers; the first that can take a service gets it.
-    /// - Returns: a transaction for each service.
+    /// - Returns: a transaction for each service of a dead server.
     package static func rescue(
-        from dead: ServerPlace,
-        to others: [ServerPlace],
+        _ services: [MovableService],
+        from dead: ServicePlace,
         _ view: borrowing StateView
     ) throws(StateError) -> [[TransactionOperation]] {
-        let isMachineAlive = others.contains { $0.machine == dead.machine }
         var moves: [[TransactionOperation]] = []
-        let services = try view.services(node: dead.node)
-        let all = try view.checks(node: dead.node, services: services.map(\.definition.id))
-        for service in services {
-            let id = service.definition.id
-            let checks = all.of(service: id)
-            guard id != AgentHandler.ownService,
-                isMachineAlive || !dead.isOwn(service.definition.machine),
-                !checks.contains(where: \.definition.looksAtMachine),
-                let new = try free(for: id, among: others, in: view)
-            else { continue }
-            let move = operations(service, checks: checks, from: dead, to: new)
+        for found in services {
+            let move = operations(found.service, checks: found.checks, from: dead, to: found.refuge)
             moves.append(try fitted(move, in: view))
         }
         return moves
-    }
-
-    /// Whether moved services have checks that their new servers have to run.
-    package static func haveProbes(_ operations: [TransactionOperation]) -> Bool {
-        operations.contains { operation in
-            if case .check(_, let check, _) = operation { check.probe != nil } else { false }
-        }
     }
 }
