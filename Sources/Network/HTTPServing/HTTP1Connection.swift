@@ -61,8 +61,9 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     private var isInputClosed = false
     /// The count of output bytes at which the response to the last whole request begins.
     private var responseStart = 0
-    /// Whether the first byte of the next response was sent ahead; see `probeClient`.
-    private var hasSentAhead = false
+    /// How many bytes of the next response were sent ahead; see `probeClient`.
+    private var bytesAhead: UInt8 = 0
+    private var nextProbe: Scheduled<Void>?
     private var isReadHeld = false
     private var isResumeScheduled = false
     private var isBeyondBudget = false
@@ -114,6 +115,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         guard context.take() != nil else { return }
         dropInput()
         lane.cancel()
+        nextProbe.take()?.cancel()
         (writer, responseShare) = (ResponseWriter(), nil)
         receiver.release()
     }
@@ -235,9 +237,10 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         guard isInputClosed, demand != .nothing else { return }
         // A TLS client that has sent close_notify takes no data, and waits for the same.
         if demand == .nothingForLong, !isSecure,
-            hasSentAhead || responseStart == writtenBytes &+ writer.byteCount
+            bytesAhead > 0 || responseStart == writtenBytes &+ writer.byteCount
         {
-            return probeClient()
+            if bytesAhead == 0 { probeClient() }
+            return
         }
         guard decoder.hasInput else { return close() }
         dropInput()
@@ -245,13 +248,21 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     }
 
     /// Finds out whether a waiting client has gone, or has only closed its sending side: both send
-    /// a FIN. Every response begins with "H", so that byte goes ahead. A socket that is closed
-    /// answers with a reset, which ends the connection.
+    /// a FIN. Every response begins alike, so those bytes go ahead, one by one. A closed socket
+    /// answers the first with a reset, which ends the connection. A TCP proxy notices only when it
+    /// passes on the second, or never, so the connection also ends when the bytes are used up.
     private func probeClient() {
-        guard !hasSentAhead else { return }
+        guard let context else { return }
+        let sent = Int(bytesAhead)
+        guard let byte = "HTTP/1.".utf8.dropFirst(sent).first else { return abort() }
         flush()
-        write(ByteBuffer(staticString: "H"), promise: nil)
-        hasSentAhead = true
+        context.writeAndFlush(wrapOutboundOut(ByteBuffer(integer: byte)), promise: nil)
+        guard self.context != nil else { return }
+        bytesAhead += 1
+        let pause = TimeAmount.milliseconds(ServingLimits.firstProbeMilliseconds << sent)
+        nextProbe = context.eventLoop.assumeIsolated().scheduleTask(in: pause) {
+            self.probeClient()
+        }
     }
 
     /// Whether the request may proceed in this turn. Its head, which names the client, never waits.
@@ -390,10 +401,10 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
             promise?.fail(ChannelError.ioOnClosedChannel)
             return
         }
-        if hasSentAhead, bytes.readableBytes > 0 {
-            hasSentAhead = false
+        if bytesAhead > 0, bytes.readableBytes > 0 {
+            nextProbe.take()?.cancel()
             var rest = bytes
-            rest.moveReaderIndex(forwardBy: 1)
+            rest.moveReaderIndex(forwardBy: Int(exchange(&bytesAhead, with: 0)))
             return write(rest, promise: promise)
         }
         mayHaveUnsentBytes = true

@@ -39,7 +39,7 @@ package enum Demand: Equatable {
     /// The receiver is preparing a response.
     case nothing
     /// The receiver waits for a change, or streams a response. A half-close by the client ends the
-    /// connection under TLS, and once the response has begun.
+    /// connection at once under TLS or if the response has begun, and otherwise after some seconds.
     case nothingForLong
 }
 

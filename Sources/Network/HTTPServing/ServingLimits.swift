@@ -19,6 +19,9 @@ package enum ServingLimits {
     package static let memoryPollMilliseconds: Int64 = 20
     /// How long a refused client may go on sending, as in Go's server.
     static let lingerMilliseconds: Int64 = 500
+    /// The pause after the first probe of a waiting client that has closed its sending side. It
+    /// doubles with each of the seven probes, so such a client waits for 12.7 s at most.
+    static let firstProbeMilliseconds: Int64 = 100
     /// How often a connection is checked for a stall.
     package static let watchMilliseconds: Milliseconds = 1_000
 

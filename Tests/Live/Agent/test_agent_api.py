@@ -1,5 +1,6 @@
 """/v1/agent/ is the same at a server and at an agent: one table of requests goes to both."""
 
+import contextlib
 import socket
 from urllib.parse import quote, urlsplit
 
@@ -134,3 +135,18 @@ def test_a_blocking_query_whose_client_has_closed_its_sending_side_gets_the_chan
             ask(process, "PUT", "kv/half", "new")
             response = first + client.makefile("rb").read()
         assert response.startswith(b"HTTP/1.1 200 OK") and response.endswith(b'"new"'), response
+
+
+def test_a_blocking_query_that_a_proxy_has_half_closed_ends_although_no_reset_comes(both):
+    """A TCP proxy passes on its client's FIN, and may take all bytes that follow."""
+    with contextlib.ExitStack() as stack:
+        clients = []
+        for process in both:
+            ask(process, "PUT", "kv/abandoned", "old")
+            index = ask(process, "GET", "kv/abandoned").headers["X-Consul-Index"]
+            address = urlsplit(process.http)
+            client = stack.enter_context(socket.create_connection((address.hostname, address.port), timeout=60))
+            client.sendall(f"GET /v1/kv/abandoned?index={index} HTTP/1.1\r\nHost: {address.netloc}\r\n\r\n".encode())
+            client.shutdown(socket.SHUT_WR)
+            clients.append(client)
+        assert [client.makefile("rb").read() for client in clients] == [b"HTTP/1."] * len(clients)

@@ -77,6 +77,27 @@ import TimeLiterals
         #expect(!port.channel.isActive)
     }
 
+    @Test(arguments: [false, true])
+    func `a waiting client that closes its side is probed, and waits for a limited time`(
+        isAnswered: Bool
+    ) throws {
+        port.endDemand = .nothingForLong
+        try port.send(TestPort.request("a"))
+        port.channel.pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
+        port.channel.embeddedEventLoop.advanceTime(by: .milliseconds(300))
+        #expect(try output() == "HTT")
+        port.channel.embeddedEventLoop.advanceTime(by: .seconds(12))
+        #expect(try output() == "P/1." && port.channel.isActive)
+        if isAnswered {
+            port.socket?.send(encoded: ByteBuffer(string: "HTTP/1.1 200"))
+            port.finish()
+        } else {
+            port.channel.embeddedEventLoop.advanceTime(by: .seconds(1))
+        }
+        #expect(try output() == (isAnswered ? "1 200" : ""))
+        #expect(!port.channel.isActive)
+    }
+
     @Test func `a client that closes its side ends its stream`() throws {
         port.endDemand = .nothingForLong
         try port.send(TestPort.request("a"))
