@@ -154,9 +154,11 @@ package struct PeerSecurity: Sendable {
         guard let dialler = credentials.dialler else {
             throw DialError.insecure("no CA certificate; set --tls-ca")
         }
-        try dialler.addHandlers(to: channel, host: nil)
+        let connections = credentialStore.connections
+        let trust = connections.beginHandshake(trusting: credentials.authorities)
+        try dialler.addHandlers(to: channel, verifying: trust, by: connections)
         let handshake = DialledHandshake(role, expecting: node, secured) {
-            credentialStore.connections.admit($0, showing: $1, verifiedBy: credentials.authorities)
+            connections.admit($0, showing: $1, after: trust)
         }
         try channel.pipeline.syncOperations.addHandler(handshake)
     }

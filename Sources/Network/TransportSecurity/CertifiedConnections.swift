@@ -1,16 +1,27 @@
 package import NIOCore
 import NIOSSL
+import OpenSSL
 import Synchronization
 
 /// The open connections whose other side was admitted by its certificate. When a CA is no longer
-/// trusted, or a certificate is revoked, those that may depend on it are closed.
+/// trusted, or a certificate or CA is revoked, those that may depend on it are closed.
 package final class CertifiedConnections: Sendable {
     private let state: Mutex<State>
 
     private struct State {
         var authorities: Set<[UInt8]>
         var revoked = RevocationList()
+        var issuers = KnownIssuers()
+        /// Rises when a CA is revoked through which a certificate was admitted.
+        var generation = 0
         var connections: [ObjectIdentifier: Connection] = [:]
+    }
+
+    /// The trust at the beginning of a handshake.
+    package struct Handshake: Sendable {
+        let authorities: TrustStore
+        /// A TLS session may be resumed only in the generation in which it began.
+        let generation: Int
     }
 
     private struct Connection {
@@ -21,16 +32,45 @@ package final class CertifiedConnections: Sendable {
 
     init(trusting store: TrustStore) { state = Mutex(State(authorities: store.entries)) }
 
+    package func beginHandshake(trusting authorities: TrustStore) -> Handshake {
+        Handshake(authorities: authorities, generation: state.withLock { $0.generation })
+    }
+
+    /// Why the chain is not trusted, or has a revoked certificate in each path; nil if it is valid.
+    package func refusal(
+        of chain: [[UInt8]],
+        as sides: [TLSSide],
+        in handshake: Handshake,
+        now: Int64
+    ) -> CertificateRefusal? {
+        let revoked = state.withLock { $0.revoked }
+        let issuers: [ParsedCertificate]
+        do {
+            issuers = try handshake.authorities
+                .issuers(of: chain, as: sides, revoked: revoked, now: now)
+        } catch { return error }
+        guard let leaf = try? RecentCertificates.facts(chain[0]) else { return nil }
+        let path = issuers.map(IssuedName.init)
+        return state.withLock { state in
+            // The list may have grown during the search.
+            if state.revoked.contains(leaf) || path.contains(where: state.revoked.contains) {
+                return .revoked(leaf)
+            }
+            state.issuers.insert(path, above: leaf.issuer)
+            return nil
+        }
+    }
+
     /// Tracks a connection, to close it once its certificate is not trusted. Call it on the
     /// channel's event loop, after the handshake. A resumed session skips the verification of its
     /// chain, but not this call.
-    /// - Parameter used: the CAs by which the handshake has verified the certificate.
     /// - Returns: why the connection must be closed; nil if it is admitted.
     package func admit(
         _ channel: any Channel,
         showing facts: CertificateFacts,
-        verifiedBy used: TrustStore
+        after handshake: Handshake
     ) -> String? {
+        let used = handshake.authorities
         let presented = try? channel.pipeline.syncOperations.nioSSL_peerCertificate()?.toDERBytes()
         let connection = Connection(channel: channel, certificate: presented ?? [], facts: facts)
         let identifier = ObjectIdentifier(channel)
@@ -38,6 +78,9 @@ package final class CertifiedConnections: Sendable {
             guard used.entries == state.authorities || used.entries.isSubset(of: state.authorities)
             else {
                 return "a CA was removed during the handshake"
+            }
+            guard handshake.generation == state.generation else {
+                return "a CA was revoked during the handshake"
             }
             if state.revoked.contains(facts) {
                 return CertificateRefusal.revoked(facts).description
@@ -56,14 +99,18 @@ package final class CertifiedConnections: Sendable {
         state.withLock { $0.revoked.contains(certificate) }
     }
 
-    /// Adds to the revoked certificates, and closes their connections.
+    /// Adds to the revoked certificates, and closes the connections that may depend on them.
     /// - Returns: how many were closed; nil if the list has nothing new.
     func revoke(_ list: RevocationList) -> Int? {
         let ended = state.withLock { state -> [Connection]? in
             let former = state.revoked
             state.revoked.formUnion(list)
             if state.revoked == former { return nil }
-            return state.connections.values.filter { list.contains($0.facts) }
+            let dependsOnRevoked = state.issuers.remove(list)
+            if dependsOnRevoked != nil { state.generation += 1 }
+            return state.connections.values.filter {
+                list.contains($0.facts) || dependsOnRevoked?($0.facts.issuer) == true
+            }
         }
         for connection in ended ?? [] { connection.channel.close(promise: nil) }
         return ended?.count

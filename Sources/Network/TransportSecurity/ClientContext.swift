@@ -42,6 +42,20 @@ package struct ClientContext: Sendable {
         try handlers.addHandlers(added, position: position)
     }
 
+    /// Adds TLS to a connection to a peer, whose chain must have no revoked certificate.
+    package func addHandlers(
+        to channel: any Channel,
+        verifying handshake: CertifiedConnections.Handshake,
+        by connections: CertifiedConnections
+    ) throws {
+        let verification = ChainVerificationHandler {
+            let now = wallMilliseconds() / 1_000
+            return connections.refusal(of: $0, as: [.server], in: handshake, now: now)
+        }
+        let added = try verification.clientHandlers(context: context, serverName: nil)
+        try channel.pipeline.syncOperations.addHandlers(added)
+    }
+
     /// The name for SNI, which allows no IP address, no trailing dot, and at most 255 bytes.
     private static func indicatedName(of host: String) -> String? {
         let name = host.split(separator: ".").joined(separator: ".")

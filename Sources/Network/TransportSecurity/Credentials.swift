@@ -85,6 +85,8 @@ package struct Credentials: Sendable {
     package let dialler: ClientContext?
     /// The CAs by which the other side is verified; empty if none is configured.
     package let authorities: TrustStore
+    /// The CAs through which `authorities` trust this certificate.
+    let issuers: [IssuedName]
     /// SHA-256 of all files.
     let digest: [UInt8]
     /// Flaws of the certificate and its key that do not prevent use.
@@ -92,6 +94,11 @@ package struct Credentials: Sendable {
 
     /// Flaws that do not prevent use, at this time in seconds since 1970.
     package func warnings(at now: Int64) -> [String] { ownWarnings + authorities.warnings(at: now) }
+
+    /// Whether the list has a CA on which this certificate depends.
+    package func hasIssuer(in list: RevocationList) -> Bool {
+        issuers.contains(where: list.contains)
+    }
 
     /// The files' bytes. They are kept only briefly, since they include the key.
     private struct Contents {
@@ -104,7 +111,11 @@ package struct Credentials: Sendable {
             certificate = try PEMFile(files.certificate, password: passwords.key)
             key = try PEMFile(files.key, password: passwords.key)
             if let path = files.authority {
-                authorities = try PEMFile.authorities(at: path, password: passwords.authority)
+                authorities = try PEMFile.authorities(
+                    at: path,
+                    password: passwords.authority,
+                    refusesRevocationLists: true
+                )
             }
         }
 
@@ -160,6 +171,7 @@ package struct Credentials: Sendable {
             if role != nil { throw CredentialError(files.certificate, text) }
             warnings.append("\(files.certificate): \(text)")
         }
+        let issuers = (try? authorities.issuers(of: own.encoded, as: [], now: now)) ?? []
         let contexts = ContextSource(own: own, authorities: authorities)
         do {
             return Credentials(
@@ -171,6 +183,7 @@ package struct Credentials: Sendable {
                 peerServer: try contexts.mutualServer(.betweenNodes),
                 dialler: try contexts.dialler(),
                 authorities: authorities,
+                issuers: issuers.map(IssuedName.init),
                 digest: contents.digest,
                 ownWarnings: warnings
             )

@@ -16,16 +16,24 @@ struct PEMFile {
     }
 
     /// The file at `path`, or the files with certificates in that directory and below it.
+    /// - Parameter refusesRevocationLists: for a side that admits clients, which would ignore them.
     static func authorities(
         at path: String,
         password: String = "",
+        refusesRevocationLists: Bool = false,
         limits: SecurityLimits = SecurityLimits()
     ) throws(CredentialError) -> [PEMFile] {
-        guard try status(of: path).isDirectory else {
-            return [try PEMFile(path, password: password)]
-        }
+        let isDirectory = try status(of: path).isDirectory
         var files: [PEMFile] = []
-        for entry in try paths(below: path, limits: limits) { files.append(try PEMFile(entry)) }
+        for entry in isDirectory ? try paths(below: path, limits: limits) : [path] {
+            let file = try PEMFile(entry, password: isDirectory ? "" : password)
+            if refusesRevocationLists, file.bytes.contains("-----BEGIN X509 CRL-----".utf8) {
+                let advice = "remove it, and revoke its certificates with roost tls revoke"
+                throw CredentialError(entry, "has a revocation list, which is not read; \(advice)")
+            }
+            files.append(file)
+        }
+        guard isDirectory else { return files }
         files.removeAll { !$0.bytes.contains("-----BEGIN CERTIFICATE-----".utf8) }
         guard !files.isEmpty else {
             throw CredentialError(path, "no PEM certificate in this directory")

@@ -39,6 +39,9 @@ package struct SecurityLimits: Sendable {
     /// How many admitted certificates are kept parsed, and the size limit of each.
     static let recentCertificatesMax = 256
     static let recentCertificateBytesMax = 4_096
+    /// How many CAs of admitted certificates are remembered. Beyond that, the next revocation makes
+    /// all clients prove their chains again.
+    static let knownIssuersMax = 4_096
 
     package init() {}
 }

@@ -35,8 +35,8 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     private var hello: ByteBuffer?
     /// The keyring, if the client asked for a handshake with the peer key.
     private var keyring: PeerKeyring?
-    /// The CAs by which the handshake verifies the client's certificate.
-    private var authorities = TrustStore()
+    /// The trust by which the handshake verifies the client's certificate.
+    private var handshake: CertifiedConnections.Handshake?
 
     init(
         _ port: TLSPortPolicy,
@@ -126,24 +126,25 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         }
         // The configuration was checked to have a CA where one is required.
         guard let verifying else { return refuse(context, .failed, "no CA certificate") }
-        guard let chosen = try? verifying.context(at: store.now) else {
+        let handshake = store.connections.beginHandshake(trusting: credentials.authorities)
+        guard let chosen = try? verifying.context(at: store.now, generation: handshake.generation)
+        else {
             return refuse(context, .failed, "failed to set up TLS; check the memory")
         }
-        authorities = credentials.authorities
+        self.handshake = handshake
         let sides: [TLSSide] = port.clients == .nodes ? [.client, .server] : [.client]
         let verification = ChainVerificationHandler { chain in
             let now = store.now
             let trusted = credentials.authorities
-            var refusal = trusted.refusal(of: chain, as: sides, now: now)
-            // A refusal within the handshake sends the client an alert.
-            if refusal == nil, let facts = try? RecentCertificates.facts(chain[0]),
-                store.connections.isRevoked(facts)
-            {
-                return .revoked(facts)
-            }
+            var refusal = store.connections.refusal(of: chain, as: sides, in: handshake, now: now)
             // Let a client-only certificate pass here: `ClusterRole` refuses it more clearly.
             if sides.contains(.server), case .own = refusal?.flaw {
-                refusal = trusted.refusal(of: chain, as: [.client], now: now)
+                refusal = store.connections.refusal(
+                    of: chain,
+                    as: [.client],
+                    in: handshake,
+                    now: now
+                )
             }
             if refusal == nil, let expiry = trusted.nextExpiry(ofIssuersIn: chain, now: now) {
                 verifying.endSessions(after: expiry)
@@ -225,10 +226,10 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         guard let certificate else { return "invalid client certificate" }
         guard let keyring else {
             if let reason = validityError(certificate) ?? rejection(certificate) { return reason }
-            guard let connections = port.credentialStore?.connections else {
+            guard let connections = port.credentialStore?.connections, let handshake else {
                 return "no CA certificate"
             }
-            return connections.admit(channel, showing: certificate, verifiedBy: authorities)
+            return connections.admit(channel, showing: certificate, after: handshake)
         }
         do { try keyring.admit(channel, .inbound, proving: certificate) } catch {
             return "\(error)"

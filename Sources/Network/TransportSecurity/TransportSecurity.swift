@@ -10,11 +10,12 @@
 // Certificates, `TrustStore` verifies every chain by a `ChainSearch`, which lets OpenSSL validate,
 // `CertificateFacts` is what one certificate says, and `ChainExpiry` when a chain ends.
 // `ChainVerificationHandler` asks the store for a connection, and `VerifyingContext` ends the TLS
-// sessions that an expired CA had admitted. `ClusterRole` has the names of nodes, `TLSOptions`
-// versions and ciphers. `TLSPortPolicy` has a port's TLS rules, `TLSDetectionHandler` applies them
-// to a connection, and `TLSErrorText` explains errors. `ClientContext` secures what this side
-// opens, with the `ClientCredentials` of agents and commands, or the `ClientTLS` of health checks.
-// `ServerIdentity` is what an agent requires of a server, and `ServerVerificationHandler` applies
-// it. `PeerKey` is the secret that nodes may share instead of certificates, `KeyCredentials` its
-// TLS, `PeerKeyPolicy` its rules, and `PeerKeyring` has the keys in use. An agent opens the peer
-// port by `PeerPortDialler` with an `AgentOpening`, and `AgentPortPolicy` admits it.
+// sessions that an expired or revoked CA (`KnownIssuers`) had admitted. `ClusterRole` has the names
+// of nodes, `TLSOptions` versions and ciphers. `TLSPortPolicy` has a port's TLS rules,
+// `TLSDetectionHandler` applies them to a connection, and `TLSErrorText` explains errors.
+// `ClientContext` secures what this side opens, with the `ClientCredentials` of agents and
+// commands, or the `ClientTLS` of health checks. `ServerIdentity` is what an agent requires of a
+// server, and `ServerVerificationHandler` applies it. `PeerKey` is the secret that nodes may share
+// instead of certificates, `KeyCredentials` its TLS, `PeerKeyPolicy` its rules, and `PeerKeyring`
+// has the keys in use. An agent opens the peer port by `PeerPortDialler` with an `AgentOpening`,
+// and `AgentPortPolicy` admits it.

@@ -135,6 +135,38 @@ def test_a_revoked_certificate_loses_its_connections_and_sessions(tmp_path, auth
     assert "tlsCa" in roost(server, "tls", "revoke", authority.certificate, status=1).stderr
 
 
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+def test_a_revoked_ca_ends_the_connections_and_sessions_below_it(tmp_path, authority, own, version):
+    server = own(Secure(tmp_path / "s", authority.node("n1"), authority, ("--https-client-auth=need",))).start()
+    https, zookeeper = server.secure["https"], server.secure["zookeeper"]
+    leaked = context(authority, below_intermediate(authority, time.time() + 3600))
+    other = context(authority, authority.client("other"))
+    leaked.maximum_version = version
+    with secure(https, leaked, 30) as first, secure(https, other, 30) as innocent:
+        first.sendall(PING)
+        assert first.recv(4096)
+        with leaked.wrap_socket(socket.create_connection(("127.0.0.1", https), 30), server_hostname="localhost",
+                                session=first.session) as resumed:
+            resumed.sendall(PING)
+            assert resumed.recv(4096) and resumed.session_reused
+            session = resumed.session
+            roost(server, "tls", "revoke", authority.directory / "openssl-issuer.pem")
+            assert is_closed(first) and is_closed(resumed)
+        innocent.sendall(PING)
+        assert innocent.recv(4096)
+    assert not is_served(https, leaked, session=session) and not is_served(zookeeper, leaked, b"srvr")
+    assert is_served(https, other)
+    serial = subprocess.check_output(["openssl", "x509", "-noout", "-serial", "-in", authority.certificate], text=True)
+    assert "in use by" in roost(server, "tls", "revoke", "--serial", serial.strip().split("=")[1], status=1).stderr
+
+
+def test_a_revocation_list_among_the_cas_is_refused(tmp_path, authority, own):
+    server = own(Secure(tmp_path / "s", authority.node("n1"), authority, ("--https-client-auth=need",))).start()
+    with authority.certificate.open("a") as file:
+        file.write("-----BEGIN X509 CRL-----\nMAA=\n-----END X509 CRL-----\n")
+    eventually(lambda: "has a revocation list" in server.log(), 30, "the reload is refused")
+
+
 def test_a_server_is_cut_off_only_by_force_and_a_newcomer_learns_the_list(tmp_path, authority, own):
     cluster = own(Cluster(tmp_path / "c", 3))
     for node in cluster.nodes:

@@ -36,10 +36,14 @@ extension CertificateFacts {
         notAfter = certificate.notAfter
         servesServers = certificate.servedSides.server
         servesClients = certificate.servedSides.client
-        let number = certificate.serial.drop { $0 == 0 }
-        serial = (number.isEmpty ? [0] : number)
-            .map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: true) }.joined()
+        serial = Self.serial(of: certificate)
         isAuthority = certificate.isAuthority
+    }
+
+    static func serial(of certificate: ParsedCertificate) -> String {
+        let number = certificate.serial.drop { $0 == 0 }
+        return (number.isEmpty ? [0] : number)
+            .map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: true) }.joined()
     }
 
     /// The first certificate of a PEM text; nil if it has none.

@@ -9,6 +9,7 @@ struct ChainSearch {
     private let leaf: ParsedCertificate
     private let intermediates: [ParsedCertificate]
     private let sides: [TLSSide]
+    private let revoked: RevocationList
     private let now: Int64
     private let limits: SecurityLimits
     private var signaturesLeft: Int
@@ -17,18 +18,22 @@ struct ChainSearch {
     private var flawOfPath: String?
     /// Why an issuer was not tried.
     private var flawOfIssuer: String?
+    /// The CAs of the valid path, once it is found.
+    private(set) var issuers: [ParsedCertificate] = []
 
     /// - Parameter sides: what the leaf and its CAs must be valid for.
     init(
         for leaf: ParsedCertificate,
         through intermediates: [ParsedCertificate],
         sides: [TLSSide],
+        revoked: RevocationList,
         now: Int64,
         limits: SecurityLimits
     ) {
         self.leaf = leaf
         self.intermediates = intermediates
         self.sides = sides
+        self.revoked = revoked
         self.now = now
         self.limits = limits
         signaturesLeft = limits.chainSignaturesMax
@@ -83,6 +88,7 @@ struct ChainSearch {
             } else if let flaw = flaw(of: longer) {
                 flawOfPath = flawOfPath ?? flaw
             } else {
+                issuers = Array(path.certificates)
                 return true
             }
         }
@@ -127,6 +133,9 @@ struct ChainSearch {
     private mutating func flaw(of path: CertificatePath) -> String? {
         let authorities = path.certificates.dropLast()
         for (index, authority) in authorities.enumerated() {
+            if !revoked.isEmpty, revoked.contains(IssuedName(authority)) {
+                return "the CA \(authority.subject.text) is revoked"
+            }
             guard let flaw = authority.flaw(at: now, as: sides, isTrusted: index == 0) else {
                 continue
             }

@@ -1,3 +1,5 @@
+import OpenSSL
+
 /// The certificates that are refused although a trusted CA has issued them. They are named by
 /// serial number and issuer, which the CA has signed. A fingerprint would not do: the holder of a
 /// certificate can change its ECDSA signature into another valid one.
@@ -6,6 +8,8 @@ package struct RevocationList: Equatable, Sendable {
     private var issuers: [String: Set<String>] = [:]
 
     package init() {}
+
+    var isEmpty: Bool { issuers.isEmpty }
 
     /// - Parameter serial: as `CertificateFacts` writes it.
     package mutating func insert(serial: String, issuer: String) {
@@ -22,5 +26,20 @@ package struct RevocationList: Equatable, Sendable {
 
     func contains(_ certificate: CertificateFacts) -> Bool {
         contains(serial: certificate.serial, issuer: certificate.issuer)
+    }
+
+    func contains(_ name: IssuedName) -> Bool { contains(serial: name.serial, issuer: name.issuer) }
+}
+
+/// What a revocation names of a certificate.
+struct IssuedName: Hashable, Sendable {
+    let serial: String
+    let issuer: String
+}
+
+extension IssuedName {
+    init(_ certificate: ParsedCertificate) {
+        serial = CertificateFacts.serial(of: certificate)
+        issuer = certificate.issuer.text
     }
 }

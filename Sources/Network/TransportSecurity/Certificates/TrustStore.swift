@@ -90,14 +90,28 @@ package struct TrustStore: Sendable {
         host: String? = nil,
         now: Int64
     ) -> CertificateRefusal? {
+        do { _ = try issuers(of: chain, as: sides, host: host, now: now) } catch { return error }
+        return nil
+    }
+
+    /// The CAs through which the first certificate is trusted, from the trusted one downwards. No
+    /// revoked CA is among them. The other parameters are those of `refusal`.
+    func issuers(
+        of chain: [[UInt8]],
+        as sides: [TLSSide],
+        host: String? = nil,
+        revoked: RevocationList = RevocationList(),
+        now: Int64
+    ) throws(CertificateRefusal) -> [ParsedCertificate] {
         guard let bytes = chain.first, let leaf = try? RecentCertificates.parsed(bytes) else {
             let flaw = CertificateRefusal.Flaw.own("is malformed")
-            return CertificateRefusal(certificate: "of the other side", flaw: flaw)
+            throw CertificateRefusal(certificate: "of the other side", flaw: flaw)
         }
         var search = ChainSearch(
             for: leaf,
             through: intermediates(in: chain),
             sides: sides,
+            revoked: revoked,
             now: now,
             limits: limits
         )
@@ -106,7 +120,8 @@ package struct TrustStore: Sendable {
         if flaw == nil, let host, !CertificateFacts(leaf).isValid(forHost: host) {
             flaw = .host(host)
         }
-        return flaw.map { CertificateRefusal(certificate: CertificateFacts(leaf).text, flaw: $0) }
+        guard let flaw else { return search.issuers }
+        throw CertificateRefusal(certificate: CertificateFacts(leaf).text, flaw: flaw)
     }
 
     /// The earliest end among the valid CAs through which a chain may have been trusted.

@@ -9,7 +9,7 @@ import TransportSecurity
 struct RevokeCertificateCommand: ClientCommand {
     static let configuration = CommandConfiguration(
         commandName: "revoke",
-        abstract: "Make all servers and agents refuse one certificate.",
+        abstract: "Make all servers and agents refuse one certificate, and all that it signs.",
         discussion: """
             Within seconds they close its connections, and refuse new ones. A revocation cannot be \
             taken back; issue a new certificate instead. It needs a token with acl = "write".
@@ -68,9 +68,9 @@ struct RevokeCertificateCommand: ClientCommand {
         guard let facts = CertificateFacts(pem: Array(bytes)) else {
             throw CommandFailure.foreign(path: path, reason: "has no certificate in PEM")
         }
-        guard !facts.isAuthority else {
-            let advice = "to end the trust in a CA, remove it from the servers' tlsCa file"
-            throw CommandFailure.foreign(path: path, reason: "is a CA's certificate; \(advice)")
+        guard !facts.isAuthority || facts.issuer != facts.subject else {
+            let advice = "to end the trust in it, remove it from the servers' tlsCa file"
+            throw CommandFailure.foreign(path: path, reason: "is a root CA; \(advice)")
         }
         return facts
     }

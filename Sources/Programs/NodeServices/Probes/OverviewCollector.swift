@@ -55,14 +55,16 @@ package actor OverviewCollector {
         return troubles.isEmpty ? response : .failure(.conflict("\(reason). \(troubles)"))
     }
 
-    /// The members that now show this certificate to their peers. A silent member is left out.
+    /// The members that now show this certificate to their peers. A silent member is left out. For
+    /// a CA of this server's certificate they are all members, since servers share their CA.
     package func members(using certificate: RevokedCertificate) async -> [String] {
         let servers = engine.sharedStatus.current.servers
+        let list = RevocationList([certificate])
+        if credentialStore?.credentials.hasIssuer(in: list) == true { return servers.map(\.name) }
         let reports = await reports(
             of: servers.map(\.node),
             withinMilliseconds: OverviewLimits.retryMilliseconds
         )
-        let list = RevocationList([certificate])
         return servers.filter { server in
             guard case .success(let response)? = reports[server.node.rawValue],
                 let report = response.content.flatMap(OwnReport.init(json:)),
