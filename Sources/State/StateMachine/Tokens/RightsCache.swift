@@ -11,7 +11,7 @@ public import LogCommands
 ///
 /// Policies and roles are kept up to `weightMax`. Further ones, and all that belongs to tokens, may
 /// weigh as much again, and are then dropped together. So if more is in use than fits, only the
-/// excess is compiled repeatedly.
+/// excess is compiled repeatedly. They are also dropped once most belong to deleted tokens.
 public final class RightsCache {
     /// A policy, or the identities and policies of a role.
     private struct Source {
@@ -61,6 +61,9 @@ public final class RightsCache {
     private(set) var keptWeight = 0
     /// A source that no token has needed for this many sweeps gives up its place.
     private static let idleSweepsMax = 8
+    /// The compiled rights that may be kept beyond two for each token of the state.
+    static let spareRightsMax = 256
+    private var compiledMax = spareRightsMax
     private(set) var compilations = 0
 
     /// - Parameter weightMax: the number of links and rules of each half of the cache. The state
@@ -119,6 +122,7 @@ public final class RightsCache {
         idsByAccessor = [:]
         aclIndex = table.aclIndex
         rulesIndex = table.rulesIndex
+        compiledMax = Self.spareRightsMax + 2 * Int(min(table.count, TokenTable.objectsMax))
     }
 
     private func rights(
@@ -126,7 +130,7 @@ public final class RightsCache {
         in view: borrowing StateView
     ) throws(StateError) -> Rights {
         if let known = compiled[links], known.checkedAt == rulesIndex { return known.rights }
-        if weight > weightMax { sweep() }
+        if weight > weightMax || compiled.count >= compiledMax { sweep() }
         let sets = try self.sets(of: links, in: view)
         if let known = compiled[links], known.sets.elementsEqual(sets, by: ===) {
             compiled[links]?.checkedAt = rulesIndex
