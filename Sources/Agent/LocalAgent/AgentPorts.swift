@@ -108,6 +108,7 @@ struct AgentPorts: Sendable {
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .keepingAlive(seconds: ListenerLimits.keepAliveSeconds)
+            .limitingSocketBuffers()
     }
 
     private func bootstrap(

@@ -1,5 +1,4 @@
 package import Daemon
-import Glibc
 import Listeners
 import Logging
 import NIOCore
@@ -172,7 +171,7 @@ package struct Listener: Service {
         initialize: @escaping @Sendable (any Channel) throws -> Void
     ) -> ServerBootstrap {
         bootstrap(on: loops, for: users, initialize: initialize)
-            .limitingSocketBuffers(to: .process)
+            .limitingSocketBuffers()
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .keepingAlive(seconds: ListenerLimits.keepAliveSeconds)
@@ -201,17 +200,5 @@ package struct Listener: Service {
         try await shutdown.wait()
         try await close()
         try await drainer.drain()
-    }
-}
-
-extension ServerBootstrap {
-    /// Caps the socket buffers if memory is scarce; connections inherit the options. Linux lets a
-    /// throttled or stalled client's buffers grow to megabytes, and charges the container.
-    fileprivate func limitingSocketBuffers(to memory: MemoryBudget) -> ServerBootstrap {
-        guard memory.isScarce else { return self }
-        let bytes = SocketOptionValue(memory.share(for: .connection))
-        let unsent = NIOBSDSocket.Option(rawValue: TCP_NOTSENT_LOWAT)
-        return serverChannelOption(.socketOption(.so_rcvbuf), value: bytes)
-            .serverChannelOption(.tcpOption(unsent), value: bytes)
     }
 }

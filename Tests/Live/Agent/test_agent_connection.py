@@ -191,6 +191,19 @@ def test_a_client_that_reads_nothing_costs_little_memory(launch, agent_of, send)
     assert len(json.loads(receive(stalled[-1])[1])) == 20
 
 
+def test_a_small_agent_leaves_little_in_the_sockets_of_clients_that_read_nothing(launch, agent_of, send):
+    """The kernel charges a container for these buffers, and killed an agent of 128 MiB."""
+    agent = agent_of(launch(), arguments=("--memory-megabytes=128",)).start()
+    for number in range(8):
+        put(f"{agent.http}/v1/kv/large/{number}", b"x" * 500_000)
+    stalled = send(agent, "/v1/kv/large/?recurse")
+    eventually(lambda: not are_waiting([stalled]), 60)
+    assert len(json.loads(receive(send(agent, "/v1/kv/large/?recurse"))[1])) == 8
+    rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
+    unsent = [int(row[4].split(":")[0], 16) for row in rows if row[1].endswith(f":{agent.port:04X}")]
+    assert 0 < max(unsent) < 512 << 10
+
+
 def test_long_and_chunked_bodies_and_old_clients_pass(launch, agent_of):
     agent = agent_of(launch()).start()
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", agent.port, timeout=30)) as connection:
