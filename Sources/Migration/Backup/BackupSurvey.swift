@@ -42,7 +42,11 @@ package struct BackupSurvey: Sendable {
 
     package init() {}
 
-    package mutating func run(_ backups: inout BackupDirectory) throws -> BackupCoverage {
+    /// - Parameter isLogWritten: whether the server's log is being copied without errors. It then
+    ///   reaches the newest snapshot within moments, so the entries before that count as present.
+    package mutating func run(_ backups: inout BackupDirectory, isLogWritten: Bool) throws
+        -> BackupCoverage
+    {
         let all = try backups.snapshots().own
         let snapshots =
             all
@@ -55,9 +59,15 @@ package struct BackupSurvey: Sendable {
         try read(sized)
         let own = sized.map(\.name)
         let intact = own.filter { readings[$0]?.flaw == nil }
+        var ranges = (intact + others.joined()).map(\.range)
+        if isLogWritten, let end = own.map(\.last).max() ?? snapshots.first?.index,
+            let newest = snapshots.last?.index, end < newest
+        {
+            ranges.append(end.next...newest)
+        }
         let chain = BackupChain(
             snapshots: snapshots.map { ($0.index, $0.kept.hasLog) },
-            files: (intact + others.joined()).map(\.range)
+            files: ranges
         )
         var coverage = BackupCoverage()
         coverage.damagedSnapshots = all.filter { $0.index == nil }.map(\.path)
@@ -67,9 +77,9 @@ package struct BackupSurvey: Sendable {
             coverage.newestTime = max(newest.kept.time, times.last ?? 0)
             coverage.earliestLogTime = times.filter { $0 > 0 }.min()
             coverage.endsAtGap = own.contains { $0.last > span.upperBound }
-            let mended = chain.gaps.last { $0.upperBound <= newest.index }
-            if let start = coverage.endsAtGap ? span.lowerBound : mended?.upperBound {
-                coverage.unbrokenSince = snapshots.first { $0.index >= start }?.kept.time
+            let followsGap = snapshots.contains { $0.kept.hasLog && $0.index < span.lowerBound }
+            if coverage.endsAtGap || followsGap {
+                coverage.unbrokenSince = snapshots.first { span.contains($0.index) }?.kept.time
             }
             let claimsAll = newest.kept.hasLog && coverage.unbrokenSince == nil
             coverage.oldestTime = snapshots.first { $0.kept.hasLog || !claimsAll }?.kept.time

@@ -79,8 +79,8 @@ struct BackupSchedule {
             return try open(progress.opening, at: now)
         }
         // A gap must show before the next snapshot extends the reported times across it.
-        if let index = progress.snapshotIndexMin, index != surveyedIndexMin {
-            surveyedIndexMin = index
+        if progress.snapshotIndexMin != surveyedIndexMin {
+            surveyedIndexMin = progress.snapshotIndexMin
             attempt(.survey) { try $0.surveyFiles() }
         }
         let applied = LogIndex(shared.status.applied)
@@ -114,7 +114,8 @@ struct BackupSchedule {
         surveyAt = HostClock.monotonic() + SnapshotTransferLimits.surveyMilliseconds
         // As after a start, a directory that is gone is created and filled again.
         try FileSystem.makeDirectory(backups.directory)
-        let coverage = try survey.run(&backups)
+        let isLogWritten = !shared.isFailing(.log)
+        let coverage = try survey.run(&backups, isLogWritten: isLogWritten)
         let expected = shared.progress.withLock {
             $0.coverage = coverage
             return $0.snapshot?.index

@@ -106,7 +106,9 @@ final class SharedBackup: Sendable {
         reach.snapshotSeconds = age(coverage.newestSnapshot?.time)
         reach.unbrokenSeconds = age(coverage.unbrokenSince)
         if coverage.newestSnapshot != nil {
-            reach.newestSeconds = lagMilliseconds.map { UInt64(clamping: $0) / 1_000 }
+            // A snapshot behind a gap is newer than the last time at which the log was whole.
+            let limit = reach.unbrokenSeconds ?? .max
+            reach.newestSeconds = lagMilliseconds.map { min(UInt64(clamping: $0) / 1_000, limit) }
         }
         reach.leftoverBytes = UInt64(clamping: progress.leftoverBytes)
         reach.freeBytes = progress.freeBytes.map { UInt64(clamping: $0) }

@@ -64,9 +64,9 @@ import Testing
         }
     }
 
-    private func coverage() throws -> BackupCoverage {
+    private func coverage(isLogWritten: Bool = true) throws -> BackupCoverage {
         var backups = directory("n-1")
-        return try survey.run(&backups)
+        return try survey.run(&backups, isLogWritten: isLogWritten)
     }
 
     private func cut(_ path: String) throws {
@@ -127,6 +127,19 @@ import Testing
         try snapshot("n-1", at: 55)
         try log("n-2", 70...80)
         #expect(try coverage().unbrokenSince == 55 && !coverage().endsAtGap)
+    }
+
+    /// While the log failed and snapshots went on, the status promised any moment between them.
+    @Test(arguments: [false, true])
+    func `the times between a failing log and a later snapshot do not count`(hasFile: Bool) throws {
+        try snapshot("n-1", at: 10)
+        if hasFile { try log("n-1", 10...20) }
+        #expect(try coverage(isLogWritten: false).unbrokenSince == nil)
+        try snapshot("n-1", at: 45)
+        #expect(try coverage(isLogWritten: false).unbrokenSince == 45)
+        #expect(try coverage(isLogWritten: true).unbrokenSince == nil)
+        try log("n-2", 5...45)
+        #expect(try coverage(isLogWritten: false).unbrokenSince == nil)
     }
 
     @Test func `the times before the log was turned on do not count`() throws {
