@@ -16,9 +16,9 @@ def serve(tmp_path):
     """Imports a directory, and starts a server on the result."""
     started = []
 
-    def start(source, **options):
+    def start(source, *flags, **options):
         place = tmp_path / f"roost{len(started)}"
-        ensemble.command("import", "zookeeper", source, "--data-dir", place / "data", "--name", "n1")
+        ensemble.command("import", "zookeeper", source, "--data-dir", place / "data", "--name", "n1", *flags)
         started.append(ensemble.roost(place, place / "data", **options))
         return started[-1].start()
     yield start
@@ -53,7 +53,7 @@ def test_clients_go_on_after_an_import_and_after_an_export(serve, tmp_path):
     assert not (tmp_path / "out").exists()
     server.kill()
     assert ensemble.command("export", "zookeeper", tmp_path / "out", "--data-dir", server.data)["lostSessions"] == 0
-    again = serve(tmp_path / "out")
+    again = serve(tmp_path / "out", "--force")
     assert history.differences(expected, history.tree(again.zookeeper)) == []
     assert resumes(again, new.id, new.password)
 

@@ -66,6 +66,16 @@ import Testing
         #expect(try scene.imported(logDirectory: logs.path).lines == scene.expectedLines)
     }
 
+    @Test func `a single snapshot without logs is imported only by force`() throws {
+        let scene = try ZooKeeperScene(recorded: "3.9-ensemble")
+        for name in try scene.names(.log) + scene.names(.snapshot).dropLast() {
+            try scene.remove(name)
+        }
+        #expect(scene.refusal().contains("no transaction logs"))
+        let warnings = try scene.imported(isForced: true).report.warnings
+        #expect(warnings.contains { $0.contains("no transaction logs") })
+    }
+
     @Test func `an outdated directory of logs is refused`() throws {
         let scene = try ZooKeeperScene(recorded: "3.9-ensemble")
         let older = try ZooKeeperScene(recorded: "3.9-ensemble")
@@ -164,7 +174,7 @@ import Testing
         #expect(try scene.text("out/version-2/currentEpoch") == "3")
         #expect(try scene.text("out/version-2/acceptedEpoch") == "3")
         #expect(result.lostSessions == 0)
-        let (first, second) = (try scene.imported(), try scene.imported(from: out))
+        let (first, second) = (try scene.imported(), try scene.imported(from: out, isForced: true))
         #expect(second.lines == first.lines)
         #expect(second.sessions == first.sessions)
         #expect(second.report.imported == first.report.imported)

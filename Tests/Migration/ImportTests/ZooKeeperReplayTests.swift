@@ -170,6 +170,7 @@ import Testing
         fill(&snapshot)
         let scene = try ZooKeeperScene()
         try scene.write(snapshot.finish(), to: "snapshot.5")
+        try scene.write(WrittenLog().bytes, to: "log.1")
         return scene
     }
 }

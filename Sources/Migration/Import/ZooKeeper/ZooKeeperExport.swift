@@ -91,13 +91,24 @@ package final class ZooKeeperExport {
     }
 
     /// Exports from the data directory of a stopped node.
-    package func write(dataDirectory: String) throws(ImportError) -> Result {
+    /// - Parameter isForced: whether to export a follower, which may lack acknowledged writes.
+    package func write(dataDirectory: String, isForced: Bool = false) throws(ImportError) -> Result
+    {
         try converting {
             let directory = try InspectedDirectory(dataDirectory)
-            try write(ExportedState.open(directory, scratch: scratchPath))
             let log = try directory.log.contents()
             let memberCount = log.memberships.last?.membership.members.count ?? 1
-            result.wasFollower = memberCount > 1 && log.commit?.hardState.vote != log.identity?.node
+            let wasFollower = memberCount > 1 && log.commit?.hardState.vote != log.identity?.node
+            guard isForced || !wasFollower else {
+                throw ImportError.refused(
+                    path: dataDirectory,
+                    reason: "this node was not the last leader, and may lack acknowledged writes; "
+                        + "export the leader's directory, or give --force if no other node's last "
+                        + "entry has a higher term or index (see roost-log status)"
+                )
+            }
+            try write(ExportedState.open(directory, scratch: scratchPath))
+            result.wasFollower = wasFollower
             guard try !directory.wasChanged() else {
                 let reason = "a server was started on it during the export"
                 throw ImportError.occupied(path: dataDirectory, reason: reason)

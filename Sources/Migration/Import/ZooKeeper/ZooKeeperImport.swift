@@ -147,10 +147,6 @@ package struct ZooKeeperImport {
         let text =
             "no transaction logs, so all writes after the newest snapshot are missing; if "
             + "zoo.cfg sets dataLogDir, name it with --log-dir"
-        // A server that only ever started on one snapshot has no logs.
-        guard directory.snapshots.count > 1 || directory.snapshots.first?.zxid == 0 else {
-            return report.warn("\(directory.path): \(text)")
-        }
         try refuseUnlessForced(.refused(path: directory.path, reason: text))
     }
 

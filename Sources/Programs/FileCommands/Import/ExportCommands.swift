@@ -33,7 +33,8 @@ struct ExportZooKeeper: AsyncParsableCommand {
             epochs. Give each ZooKeeper server a copy of it, and an empty dataLogDir.
 
             To lose no write, stop all servers, the leader last, and export its data directory. \
-            Without --data-dir or --snapshot, a running cluster is asked for a snapshot.
+            A follower's directory needs --force. Without --data-dir or --snapshot, a running \
+            cluster is asked for a snapshot.
 
             Sessions that were imported from ZooKeeper continue there. Sessions that Roost opened \
             continue only if it ran with --derived-session-passwords.
@@ -49,6 +50,8 @@ struct ExportZooKeeper: AsyncParsableCommand {
     var directory: String
     @Option(help: "Read the data directory of a stopped node.") var dataDir: String?
     @Option(help: "Read a file of `roost snapshot save`; - for stdin.") var snapshot: String?
+    @Flag(help: "With --data-dir: export a follower, which may lack the last writes.")
+    var force = false
     @OptionGroup var options: ReadOptions
 
     func validate() throws {
@@ -79,7 +82,7 @@ struct ExportZooKeeper: AsyncParsableCommand {
     }
 
     private func write(_ export: ZooKeeperExport) async throws -> ZooKeeperExport.Result {
-        if let dataDir { return try export.write(dataDirectory: dataDir) }
+        if let dataDir { return try export.write(dataDirectory: dataDir, isForced: force) }
         if let snapshot {
             return try InputFile.withPath(of: snapshot) { try export.write(snapshot: $0) }
         }
@@ -105,8 +108,7 @@ struct ExportZooKeeper: AsyncParsableCommand {
         )
         if result.wasFollower {
             Terminal.printError(
-                "warning: this node was not the last leader, and may lack acknowledged writes; "
-                    + "take the export of the node whose last entry has the highest term and index"
+                "warning: this node was not the last leader, and may lack acknowledged writes"
             )
         }
         if result.lostSessions > 0 {

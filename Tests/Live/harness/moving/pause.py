@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import shutil
+import subprocess
 import threading
 import time
 from pathlib import Path
@@ -124,5 +125,7 @@ def run(directory: Path, znodes: int) -> None:
         assert not result["wasFollower"]
         distribute(directory / "back/version-2", old)
         go_on(old, begun, "stop and export")
-        result = ensemble.command("export", "zookeeper", directory / "other", "--data-dir", new[last - 1].data)
-        assert result["wasFollower"]
+        words = ["export", "zookeeper", directory / "other", "--data-dir", new[last - 1].data]
+        refused = subprocess.run([ensemble.binary(), *words], capture_output=True, text=True, check=False)
+        assert refused.returncode == 6 and "--force" in refused.stderr and not (directory / "other").exists(), refused
+        assert ensemble.command(*words, "--force")["wasFollower"]
