@@ -24,8 +24,7 @@ package final class Restorer: Sendable {
     private let engine: Engine
     private let voters: ClusterRoom
     private let replica: ReplicaClient
-    private let endedSessions: EndedSessions
-    private let revivedTokens: RevivedTokens
+    private let older: OlderRestores
     private let logger: Logger
     private let isTaken = Atomic<Bool>(false)
 
@@ -34,8 +33,7 @@ package final class Restorer: Sendable {
         self.engine = engine
         voters = ClusterRoom(engine: engine)
         replica = engine.replicaClient
-        endedSessions = EndedSessions(engine: engine)
-        revivedTokens = RevivedTokens(engine: engine)
+        older = OlderRestores(engine: engine)
         self.logger = logger
     }
 
@@ -52,8 +50,8 @@ package final class Restorer: Sendable {
         return .open(
             SnapshotUpload(
                 append: { bytes, respond in self.append(bytes, to: file, respond) },
-                restore: { header, respond in
-                    Task { respond(await self.restore(file, as: header)) }
+                restore: { order, respond in
+                    Task { respond(await self.restore(file, as: order)) }
                 }
             )
         )
@@ -90,18 +88,18 @@ package final class Restorer: Sendable {
         isTaken.store(false, ordering: .releasing)
     }
 
-    private func restore(_ file: UploadedFile, as header: CommandHeader) async -> RestoreResponse {
+    private func restore(_ file: UploadedFile, as order: RestoreOrder) async -> RestoreResponse {
         do {
             return try await onOwnThread(named: "roost-restore") {
                 defer { file.delete() }
                 try file.confirm()
-                return try self.restore(upload: file, as: header)
+                return try self.restore(upload: file, as: order)
             }
         } catch { return .failure(failure(error)) }
     }
 
-    private func restore(upload: UploadedFile, as header: CommandHeader) throws -> RestoreResponse {
-        let (room, isOfZooKeeper) = (upload.room, upload.isOfZooKeeper)
+    private func restore(upload: UploadedFile, as order: RestoreOrder) throws -> RestoreResponse {
+        let (room, isOfZooKeeper, header) = (upload.room, upload.isOfZooKeeper, order.header)
         upload.complete()
         try room.check()
         let began = HostClock.monotonic()
@@ -110,7 +108,7 @@ package final class Restorer: Sendable {
             in: room,
             level: header.level,
             isOfZooKeeper: isOfZooKeeper,
-            without: endedSessions
+            older: older
         )
         defer { extendLifetime(snapshot) }
         let overhead = try snapshot.source.overheadBytes()
@@ -122,10 +120,14 @@ package final class Restorer: Sendable {
             "snapshot_index": "\(snapshot.source.summary.clientIndex)",
             "bytes": "\(snapshot.byteCount)",
         ]
-        let revived = try revivedTokens.accessors(in: snapshot.source)
+        if order.revivesTokens {
+            metadata["revive_tokens"] = "true"
+        } else {
+            try older.refuseRevival(by: snapshot.source)
+        }
         logger.notice("restoring a snapshot", metadata: metadata)
         let finishBytes = RestoreLimits.finishCopies * snapshot.byteCount + overhead
-        let ending = propose(snapshot, as: header, finishBytes: finishBytes, in: room)
+        let ending = propose(snapshot, as: order, finishBytes: finishBytes, in: room)
         metadata["milliseconds"] = "\(HostClock.monotonic() - began)"
         guard case .restored(let index) = ending else {
             metadata["reason"] = "\(ending)"
@@ -143,20 +145,20 @@ package final class Restorer: Sendable {
                 metadata: ["warning": "\(warning)"]
             )
         }
-        RevivedTokens.log(revived, to: logger)
-        return .ended(ending, leftOut: snapshot.leftOut, revived: revived)
+        return .ended(ending, leftOut: snapshot.leftOut)
     }
 
     /// - Parameter finishBytes: the disk space that each voter must keep for the last step.
     private func propose(
         _ snapshot: UnpackedSnapshot,
-        as header: CommandHeader,
+        as order: RestoreOrder,
         finishBytes: Int,
         in room: BorrowedRoom
     ) -> RestoreSequence.Ending {
         var source = snapshot.source
+        source.revivesTokens = order.revivesTokens
         let id = UInt64.random(in: 1 ... .max)
-        var sequence = RestoreSequence(id: id, beginning: source.beginning, header: header)
+        var sequence = RestoreSequence(id: id, beginning: source.beginning, header: order.header)
         var action = sequence.start(now: .now)
         let pause = AutoResetEvent()
         var uncheckedBytes = 0

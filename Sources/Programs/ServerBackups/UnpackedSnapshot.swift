@@ -27,12 +27,12 @@ struct UnpackedSnapshot {
         in room: BorrowedRoom,
         level: ClusterLevel,
         isOfZooKeeper: Bool,
-        without ended: EndedSessions
+        older: OlderRestores
     ) throws {
         do {
             if !isOfZooKeeper, let head = try Self.headOfOwn(place.archive) {
                 try room.require(head.manifest.byteCount, at: place.stateFile)
-                let (state, tables) = try Self.unpack(place, level: level, without: ended)
+                let (state, tables) = try Self.unpack(place, level: level, older: older)
                 source = try RestoreSource(state, tables, scope: .everything)
                 (owner, byteCount) = (state, try state.usedBytes())
             } else {
@@ -66,14 +66,14 @@ struct UnpackedSnapshot {
     private static func unpack(
         _ place: UploadPlace,
         level: ClusterLevel,
-        without ended: EndedSessions
+        older: OlderRestores
     ) throws -> (Environment, StateTables) {
         try FileSystem.makeDirectory(place.state)
         try BackupFile(place.archive).unpack(to: place.stateFile)
         let state = try ScratchFile.open(place.state)
         let tables = try StateTables.open(state)
         let machine = try Machine(environment: state, tables: tables)
-        try ended.close(in: machine, state, tables)
+        if level < .thirteen { try older.closeEndedSessions(in: machine, state, tables) }
         try machine.raiseLevel(to: level)
         try ScratchFile.verify(state)
         return (state, tables)
@@ -85,6 +85,7 @@ enum RestoreError: Error, CustomStringConvertible {
     case badFile(String)
     /// - Parameter free: the free bytes of each such voter, by its name.
     case votersLackRoom(needed: Int, free: [String: UInt64])
+    case revivesTokens(count: Int)
     case stopping
 
     /// Turns an error that the file has caused into `badFile`, without this server's path. Any
@@ -102,7 +103,12 @@ enum RestoreError: Error, CustomStringConvertible {
         }
     }
 
-    var status: Int { if case .badFile = self { 400 } else { 500 } }
+    var status: Int {
+        switch self {
+        case .badFile, .revivesTokens: 400
+        case .votersLackRoom, .stopping: 500
+        }
+    }
 
     var description: String {
         switch self {
@@ -111,6 +117,9 @@ enum RestoreError: Error, CustomStringConvertible {
             "not enough disk space: each voter needs \(needed) free bytes, but "
                 + free.sorted(by: <).map { "\($0) has \($1)" }.joined(separator: ", ")
                 + "; the server that receives the file also needs room for one more copy"
+        case .revivesTokens(let count):
+            "below level 13 a restore brings back deleted tokens, and the snapshot has \(count); "
+                + "upgrade all servers first, or allow it with --revive-tokens (?revive-tokens)"
         case .stopping: "agent is shutting down"
         }
     }

@@ -54,6 +54,8 @@
 /// Level 13: the staged rows of a restore leave room in their pages for their seals.
 /// Level 13: one command changes or moves a service at a server (`ChangeService`), and the state
 /// remembers recent deregistrations (`Deregistered`).
+/// Level 13: a restore keeps the sessions with their locks and ephemeral znodes, the deletions of
+/// tokens, and the token that performs it (`Survivors`).
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 

@@ -73,7 +73,7 @@ def test_any_index_is_restored_across_an_upgrade_and_an_online_restore(cluster, 
     # A snapshot with higher indexes sets those of clients apart from the log's.
     restore(leader, shelf, tmp_path / "other", "--first-index", 10**9)
     save(launch(data=tmp_path / "other"), tmp_path / "other.snap")
-    done = roost(leader, "snapshot", "restore", tmp_path / "other.snap", "--address", leader.http, "--json")
+    done = roost(leader, "snapshot", "restore", tmp_path / "other.snap", "--address", leader.http, "--yes", "--json")
     jump = json.loads(done.stdout)["index"]
     write_some(leader, "restored", writes)
     for node in three.nodes:
@@ -117,7 +117,7 @@ def test_a_directory_is_read_restored_and_refused_with_reasons(cluster, launch, 
     assert sorted(shelf.rglob("*")) == before
 
     running = launch()
-    roost(server, "snapshot", "restore", shelf, "--to", moment, "--address", running.http)
+    roost(server, "snapshot", "restore", shelf, "--to", moment, "--address", running.http, "--yes")
     assert get_raw(consul_connection(running.http), "mode") == b"good"
 
     sorted(shelf.rglob("*.rlog"))[-2].unlink()

@@ -22,6 +22,7 @@ from harness.servers import PEERS_HOME, Consul, free_port, resident_kib
 from harness.common.agent import Agent
 from harness.common.audit import ACLS, ROOT, ask, line
 from harness.common.backup import MEBIBYTE, everything, roost, save
+from harness.common.backup_log import wait_until_backed_up
 from harness.common.zookeeper_raw import digest
 from harness.common.audit import line as audited
 from harness.waiting import eventually
@@ -111,15 +112,12 @@ def test_all_comes_back_and_every_waiting_client_is_told(launch, kazoo, tmp_path
     early.set("/mode", b"new")
     put(server, "mode", b"new")
     put(server, "later", b"")
-    late = kazoo(server, timeout=30)
-    late.create("/late", ephemeral=True)
-    lost = late.client_id
     paths = ["kv/mode", "kv/later", "kv/never", "kv/?keys", "catalog/nodes", "health/service/none", "session/list"]
     seen = {path: index(ask(server, "GET", f"/v1/{path}")) for path in paths}
     with (ThreadPoolExecutor(len(paths)) as pool,
           ask(server, "GET", "/v1/roost/changes?prefix=mode", stream=True) as stream):
         waiting = [pool.submit(ask, server, "GET", f"/v1/{path}", params={"index": seen[path]}) for path in paths]
-        done = json.loads(roost(server, "snapshot", "restore", file, "--address", server.http, "--json").stdout)
+        done = json.loads(roost(server, "snapshot", "restore", file, "--address", server.http, "-y", "--json").stdout)
         assert done["index"] > max(seen.values())
         assert [index(wait.result()) for wait in waiting] == [done["index"]] * len(paths)
         assert f"changes up to index {done['index']} are not kept" in stream.text
@@ -127,11 +125,52 @@ def test_all_comes_back_and_every_waiting_client_is_told(launch, kazoo, tmp_path
     keys = {key: (data, created, done["index"], flags) for key, (data, created, _, flags) in keys.items()}
     data, created, _, *rest = znodes["/mode"]
     assert everything(server) == (keys, {**znodes, "/mode": (data, created, done["index"], *rest)})
-    eventually(lambda: late.client_id not in (None, lost), what="a new session in place of the lost one")
     eventually(lambda: early.client_id == session)
     server.kill()
     server.start()
     assert index(ask(server, "GET", "/v1/kv/mode")) == done["index"]
+
+
+def test_holders_of_both_protocols_keep_the_locks_that_they_took_after_the_snapshot(launch, kazoo):
+    server = launch()
+    eventually(lambda: ask(server, "GET", "/v1/catalog/service/consul").json())
+    former, holder, waiter = (kazoo(server, timeout=30) for _ in range(3))
+    sessions = [ask(server, "PUT", "/v1/session/create", json={"TTL": "120s"}).json()["ID"] for _ in range(2)]
+
+    def use(verb, session):
+        return ask(server, "PUT", f"/v1/kv/primary?{verb}={session}").json()
+
+    given_up = former.Lock("/locks/db")
+    assert use("acquire", sessions[0]) and given_up.acquire()
+    saved = snapshot(server)
+    sessions.append(ask(server, "PUT", "/v1/session/create", json={"TTL": "120s"}).json()["ID"])
+    held, wanted = holder.Lock("/locks/db"), waiter.Lock("/locks/db")
+    assert use("release", sessions[0]) and use("acquire", sessions[2]) and given_up.release() and held.acquire()
+    restore(server, saved)
+    assert [use("acquire", session) for session in sessions] == [False, False, True]
+    assert ask(server, "PUT", f"/v1/session/renew/{sessions[2]}").ok
+    assert waiter.retry(waiter.get_children, "/locks/db") == [held.node]
+    assert not wanted.acquire(blocking=False)
+    assert use("release", sessions[2]) and use("acquire", sessions[1])
+    holder.retry(holder.delete, f"/locks/db/{held.node}")
+    assert wanted.acquire(timeout=30)
+
+
+def test_a_past_state_of_a_backup_has_the_later_revocations(launch, tmp_path):
+    shelf = tmp_path / "shelf"
+    server = launch(arguments=[*SECURED, f"--backup-directory={shelf}"])
+    eventually(lambda: list(shelf.glob("*.snap")), 60, "the first snapshot")
+    leaked = ask(server, "PUT", "/v1/acl/token", json={}).json()
+    assert ask(server, "DELETE", f"/v1/acl/token/{leaked['AccessorID']}").ok
+    put(server, "last", b"")
+    wait_until_backed_up(server, shelf, "last")
+    for flags, status in ([], 403), (["--revive-tokens"], 200):
+        data = tmp_path / f"new{status}"
+        said = roost(server, "snapshot", "restore", shelf, "--to", leaked["CreateIndex"], "--data-dir", data, *flags)
+        assert ("stay deleted: 1" in said.stderr) == (not flags)
+        new = launch(data=data, arguments=SECURED)
+        assert ask(new, "GET", "/v1/acl/token/self", leaked["SecretID"]).status_code == status
+        assert value(new, "last") is None
 
 
 def test_a_watch_that_is_set_again_learns_that_its_znode_went_back(launch, kazoo):
@@ -302,7 +341,7 @@ def send_until_closed(upload):
         return
 
 
-def test_the_right_is_checked_before_the_body_and_tokens_are_the_snapshots(launch, tmp_path):
+def test_the_right_is_checked_before_the_body_and_no_deleted_token_returns_unasked(launch, tmp_path):
     audit = tmp_path / "audit.log"
     server, without_tokens = launch(arguments=[*SECURED, f"--audit-file={audit}"]), snapshot(launch())
     reader = ask(server, "PUT", "/v1/acl/token", json={}).json()
@@ -316,8 +355,14 @@ def test_the_right_is_checked_before_the_body_and_tokens_are_the_snapshots(launc
         upload.close()
         assert first == b"HTTP/1.1 403 Forbidden"
     restored = index(restore(server, saved, token=later["SecretID"]))
-    assert ask(server, "GET", "/v1/acl/tokens", later["SecretID"]).status_code == 403
-    assert ask(server, "GET", "/v1/acl/tokens", deleted["SecretID"]).ok
+
+    def working():
+        return [ask(server, "GET", "/v1/acl/tokens", token["SecretID"]).ok for token in (later, deleted)]
+
+    assert working() == [True, False]
+    restore(server, saved, 400, params="revive-tokens=perhaps")
+    restore(server, saved, params="revive-tokens")
+    assert working() == [False, True]
     line(audit, operation="PUT /v1/snapshot", result="denied")
     line(audit, operation="PUT /v1/snapshot", result="ok", accessor=later["AccessorID"], index=restored)
     restore(server, without_tokens)
@@ -349,7 +394,7 @@ def test_a_cluster_keeps_its_members_and_its_agents_services(cluster, launch, tm
 def test_what_an_older_version_saved_is_restored(name, launch, tmp_path):
     recorded.unpack(name, tmp_path)
     server = launch()
-    roost(server, "snapshot", "restore", tmp_path / "saved.snap", "--address", server.http)
+    roost(server, "snapshot", "restore", tmp_path / "saved.snap", "--address", server.http, "--yes")
     roost(server, "snapshot", "restore", tmp_path / "saved.snap", "--data-dir", tmp_path / "new")
     assert contents(server) == contents(launch(data=tmp_path / "new"))
 

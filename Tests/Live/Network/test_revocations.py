@@ -242,7 +242,7 @@ def test_an_initial_token_that_an_older_release_deleted_returns_with_a_warning(t
     server.wait_for_log("created a further management token")
 
 
-def test_a_deleted_initial_token_returns_only_with_a_restore_that_names_it(tmp_path, own):
+def test_a_deleted_initial_token_returns_only_with_a_restore_that_asks_for_it(tmp_path, own):
     server = start_with(own(Roost(tmp_path / "s")), LEAKED)
     accessor = eventually(lambda: works(server, LEAKED) and call(server, "GET", "acl/token/self", LEAKED).json())[
         "AccessorID"]
@@ -260,11 +260,10 @@ def test_a_deleted_initial_token_returns_only_with_a_restore_that_names_it(tmp_p
     assert call(server, "PUT", "acl/token", SUCCESSOR, older_command).status_code == 409
     assert not works(server, LEAKED)
 
-    preview = json.loads(roost(server, "snapshot", "restore", snapshot, "--dry-run", "--json", admin).stdout)
-    assert [token["accessor"] for token in preview["returningTokens"]] == [accessor]
-    advice = roost(server, "snapshot", "restore", snapshot, "--yes", admin).stderr
-    assert works(server, LEAKED) and advice.count("token delete") == 1
-    assert f"roost acl token delete {accessor}" in advice and "brought back revoked tokens" in server.log()
+    roost(server, "snapshot", "restore", snapshot, "--yes", admin)
+    assert not works(server, LEAKED)
+    roost(server, "snapshot", "restore", snapshot, "--yes", "--revive-tokens", admin)
+    assert works(server, LEAKED)
     roost(server, "acl", "token", "delete", accessor, admin)
 
     recovery = str(uuid.uuid4())

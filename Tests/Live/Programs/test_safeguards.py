@@ -21,6 +21,7 @@ pytestmark = pytest.mark.roost_only
 SECURED = ["--acl-enabled=true", "--acl-default-policy=allow", "--acl-initial-management-token=root"]
 KEYS = {"mode": "top", "shop/mode": "old", "shop/size": "9", "shopfloor/plan": "other"}
 UNDO = re.compile(r"(?:to undo this, run|To take it back): (roost .*)")
+SESSION = {"NodeChecks": [], "LockDelay": "0s"}
 
 
 class Scene:
@@ -38,7 +39,7 @@ class Scene:
         self.ask("PUT", "acl/policy", json={"Name": "app", "Rules": '# It\'s "ours".\noperator = "read"\n'})
         self.ask("PUT", "acl/role", json={"Name": "web"})
         self.names = {"token": self.ask("PUT", "acl/token", json={}).json()["AccessorID"],
-                      "session": self.ask("PUT", "session/create", json={"NodeChecks": []}).json()["ID"],
+                      "session": self.ask("PUT", "session/create", json=SESSION).json()["ID"],
                       "snapshot": folder / "scene.snap"}
         self.names["snapshot"].write_bytes(self.ask("GET", "snapshot").content)
         self.clean = None
@@ -73,7 +74,12 @@ class Scene:
     def reset(self):
         """Brings the data back, with a good and a bad write of shop/mode as the newest changes."""
         if self.state() != self.clean:
-            self.ask("PUT", "snapshot", data=self.names["snapshot"].read_bytes())
+            # A restore neither ends a session nor brings one back.
+            for session in self.rows("session/list"):
+                self.ask("PUT", f"session/destroy/{session['ID']}")
+            self.ask("PUT", "snapshot?revive-tokens", data=self.names["snapshot"].read_bytes())
+            self.names["session"] = self.ask("PUT", "session/create", json=SESSION).json()["ID"]
+            self.clean = None
         self.names["good"] = self.write("shop/mode", "good")
         self.names["bad"] = self.write("shop/mode", "bad")
         self.clean = self.clean or self.state()

@@ -130,6 +130,12 @@ import Testing
         .dismissMember(RemoveMember(node: 4)),
         .raiseLevel(RaiseLevel(to: ClusterLevel(7))),
         .restore(RestoreCommand(id: 9, .begin(.consul, summary: [1, 2]))),
+        .restore(
+            RestoreCommand(
+                id: 9,
+                .begin(.everything, summary: [1], RestoreTerms(cluster: "c", revivesTokens: true))
+            )
+        ),
         .restore(RestoreCommand(id: 9, .stage(number: 3, rows: Array("hush".utf8)))),
         .restore(RestoreCommand(id: 9, .finish(pieceCount: 4))),
         .restore(RestoreCommand(id: 9, .abandon(ifPieceCount: nil))),

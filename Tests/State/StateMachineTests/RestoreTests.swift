@@ -84,7 +84,6 @@ import Testing
         try saved.register("db", service: saved.web(), checks: [saved.check("c", service: "web")])
         try live.key(.set, "new", Self.long)
         try live.create("/new", Self.long)
-        try live.openSession(SessionID(7))
         try live.register("other")
         try restore()
         #expect(try live.tree("").keys == ["old"])
@@ -92,7 +91,6 @@ import Testing
         #expect(try live.children("/") == ["old", "zookeeper"])
         #expect(try live.stat("/old") == saved.stat("/old"))
         #expect(try live.read { try $0.nodes() } == saved.read { try $0.nodes() })
-        #expect(try live.create("/x", session: SessionID(7)) == .failed(.sessionExpired))
     }
 
     @Test func `indexes go on above the snapshot's, and never go back`() throws {
@@ -139,8 +137,7 @@ import Testing
         try saved.create("/old")
         try live.key(.set, "mine", Self.long)
         try live.register("agent", service: live.web("now"), checks: [])
-        try live.openSession()
-        try live.create("/new", Self.long, flags: 1, session: StateFixture.session)
+        try live.create("/new", Self.long)
         let key = try live.entry("mine")
         let index = try restore(.zooKeeper)
         #expect(try live.tree("").keys == ["mine"])

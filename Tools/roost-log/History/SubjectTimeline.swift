@@ -81,7 +81,7 @@ struct SubjectTimeline {
 
     /// - Returns: whether the restore may have replaced the subject, which is unknown from then on.
     private mutating func follow(_ command: RestoreCommand, at index: UInt64) -> Bool {
-        if case .begin(_, let summary) = command.step {
+        if case .begin(_, let summary, _) = command.step {
             snapshotIndexes[command.id] = try? StateSummary(decoding: summary.rawSpan).clientIndex
         }
         guard case .finish = command.step else { return false }

@@ -153,8 +153,8 @@ package enum HandlerAction {
     case setToken(kind: String, secret: ByteString)
     /// Respond with a copy of the state. With `isStale`, this node's own state is copied as it is.
     case export(isStale: Bool)
-    /// Receive a snapshot, and restore it by commands with this header.
-    indirect case restore(CommandHeader)
+    /// Receive a snapshot, and restore it.
+    indirect case restore(RestoreOrder)
     /// Respond with events, until the stream ends.
     case stream(any StreamSource)
     /// The function starts work that responds after some turns of the loop.

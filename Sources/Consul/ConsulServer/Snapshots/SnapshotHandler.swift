@@ -24,32 +24,25 @@ enum SnapshotHandler {
                 + "servers, or run `roost snapshot restore FILE --data-dir DIR` for a new cluster"
             return .respond(.text(501, text))
         }
-        return .restore(request.definitionHeader(loop))
+        do throws(Response) {
+            let revives = try request.parameters.switchValue("revive-tokens") ?? false
+            return .restore(RestoreOrder(request.definitionHeader(loop), revivesTokens: revives))
+        } catch { return .respond(error) }
     }
-
-    /// Proxies often limit a response's head to 4 KiB.
-    private static let revivedTokensNamedMax = 50
 
     static func respond(_ response: RestoreResponse, _ loop: ConsulLoop) -> Response {
         switch response {
         case .failure(let failure): return failure
-        case .ended(.restored(let index), let leftOut, let revived):
+        case .ended(.restored(let index), let leftOut):
             var response = Response.empty(200)
             response.head.metadata = loop.metadata(index: index)
             if !leftOut.isEmpty {
                 let kinds = leftOut.joined(separator: ", ")
                 response.head.fields = [HeaderField("X-Roost-Left-Out", kinds)]
             }
-            if !revived.isEmpty {
-                let named = revived.prefix(revivedTokensNamedMax).joined(separator: ", ")
-                response.head.fields.append(HeaderField("X-Roost-Revived-Tokens", named))
-                response.head.fields.append(
-                    HeaderField("X-Roost-Revived-Count", "\(revived.count)")
-                )
-            }
             return response
-        case .ended(.failed(let failure), _, _): return failure.response(isCertain: true)
-        case .ended(.unknown(let failure), _, _): return failure.response(isCertain: false)
+        case .ended(.failed(let failure), _): return failure.response(isCertain: true)
+        case .ended(.unknown(let failure), _): return failure.response(isCertain: false)
         }
     }
 
@@ -115,6 +108,19 @@ package enum ExportResponse: Sendable {
     case exported(Exported)
 }
 
+/// How a client wants its snapshot restored.
+package struct RestoreOrder: Sendable {
+    /// The header of the restore's commands.
+    package var header: CommandHeader
+    /// Whether the tokens that the cluster has deleted return.
+    package var revivesTokens: Bool
+
+    package init(_ header: CommandHeader, revivesTokens: Bool = false) {
+        self.header = header
+        self.revivesTokens = revivesTokens
+    }
+}
+
 /// A file that takes a client's snapshot, and is deleted when this is released. Each handler is
 /// called once, on any thread. Only one call may be pending.
 package struct SnapshotUpload: Sendable {
@@ -122,7 +128,7 @@ package struct SnapshotUpload: Sendable {
     package typealias Append =
         @Sendable ([UInt8], @escaping @Sendable (Response?) -> Void) -> Void
     package typealias Restore =
-        @Sendable (CommandHeader, @escaping @Sendable (RestoreResponse) -> Void) -> Void
+        @Sendable (RestoreOrder, @escaping @Sendable (RestoreResponse) -> Void) -> Void
 
     package let append: Append
     package let restore: Restore
@@ -142,6 +148,5 @@ package enum RestoreResponse: Sendable {
     /// Nothing was proposed.
     case failure(Response)
     /// `leftOut` names the kinds of Consul's data that were skipped. It never quotes the file.
-    /// `revived` has the accessors of the revoked tokens that work again.
-    case ended(RestoreSequence.Ending, leftOut: [String], revived: [String] = [])
+    case ended(RestoreSequence.Ending, leftOut: [String])
 }

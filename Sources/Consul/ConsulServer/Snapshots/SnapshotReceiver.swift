@@ -15,7 +15,7 @@ final class SnapshotReceiver {
     private(set) var isComplete = false
     private let loop: ConsulLoop
     private weak var connection: ConsulConnection?
-    private var header = CommandHeader()
+    private var order = RestoreOrder(CommandHeader())
     /// The upload in progress; nil before it is opened and after it is submitted.
     private var upload: SnapshotUpload?
     private var held: [UInt8] = []
@@ -38,8 +38,8 @@ final class SnapshotReceiver {
     }
 
     /// Begins the upload, after the request has been authorized.
-    func start(as header: CommandHeader) {
-        self.header = header
+    func start(as order: RestoreOrder) {
+        self.order = order
         _ = connection?.phase.awaitAdminResponse(.none)
         loop.services.beginUpload(loop.reply(to: self) { $0.opened($1) })
     }
@@ -71,7 +71,7 @@ final class SnapshotReceiver {
         if isComplete, held.isEmpty {
             self.upload = nil
             connection?.record.audit?.isSubmitted = true
-            upload.restore(header, loop.reply(to: self) { $0.restored($1) })
+            upload.restore(order, loop.reply(to: self) { $0.restored($1) })
         } else if isComplete || held.count >= ConsulLimits.uploadPieceBytes {
             isWriting = true
             upload.append(held, loop.reply(to: self) { $0.written($1) })
@@ -88,7 +88,7 @@ final class SnapshotReceiver {
 
     private func restored(_ response: RestoreResponse) {
         var index: UInt64 = 0
-        if case .ended(.restored(let restored), _, _) = response { index = restored }
+        if case .ended(.restored(let restored), _) = response { index = restored }
         finish(with: SnapshotHandler.respond(response, loop), index: index)
     }
 

@@ -72,6 +72,16 @@ package struct ChainReplay {
         throw ChainError.outside("the backup begins later, at index \(index) (\(time))\(advice)")
     }
 
+    /// Rebuilds the newest state, or the last one before the damage that hides it.
+    package static func furthest(of backups: BackupSet, scratch: String) throws -> ChainReplay {
+        do {
+            return try ChainReplay(to: .newest, of: backups, scratch: scratch)
+        } catch ChainError.broken(_, let reached) {
+            let last = LogIndex(reached.appliedIndex)
+            return try ChainReplay(to: .entry(last), of: backups, scratch: scratch)
+        }
+    }
+
     /// Throws if the backup ends well before a time: its cluster may have been idle, but the files
     /// may as well be an old copy.
     package func requireReach(of wanted: Int64) throws(ChainError) {

@@ -34,6 +34,22 @@ package struct ReplayedState {
     /// Checks that the disk has kept what was applied. Call it at the end of a replay.
     package func verify() throws { try ScratchFile.verify(environment) }
 
+    /// Deletes the tokens and revokes the certificates that a later state of the cluster has
+    /// deleted and revoked.
+    /// - Returns: the number of deleted tokens.
+    package func repeatRevocations(of later: ReplayedState, revivesTokens: Bool) throws -> Int {
+        let count = try later.read { view in
+            try view.repeatRevocations(
+                in: environment,
+                tables,
+                at: machine.summary,
+                revivesTokens: revivesTokens
+            )
+        }
+        try verify()
+        return count
+    }
+
     /// Reads the current state.
     package func read<Result>(_ body: (StateView) throws -> Result) throws -> Result {
         let transaction = try ReadTransaction(environment)

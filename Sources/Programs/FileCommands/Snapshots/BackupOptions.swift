@@ -108,10 +108,6 @@ struct RebuiltState: Encodable {
     let snapshot: String
     let digest: String
     let counts: [String: UInt64]
-    /// Where the state can be read as a snapshot, while a restore waits for consent.
-    var snapshotPath: String?
-
-    private enum CodingKeys: CodingKey { case index, entry, time, snapshot, digest, counts }
 
     init(_ replay: ChainReplay) {
         let summary = replay.state.machine.summary

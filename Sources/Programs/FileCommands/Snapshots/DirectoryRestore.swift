@@ -10,9 +10,13 @@ struct DirectoryRestore {
     private let path: String
     private let options: BackupOptions
     private var point = BackupPoint.newest
+    /// Whether the tokens that were deleted after the point return.
+    private let revivesTokens: Bool
 
-    init(_ path: String, to text: String?, _ options: BackupOptions) throws {
-        (self.path, self.options) = (path, options)
+    init(_ path: String, to text: String?, revivesTokens: Bool = false, _ options: BackupOptions)
+        throws
+    {
+        (self.path, self.revivesTokens, self.options) = (path, revivesTokens, options)
         guard let text else { return }
         let reader = MomentReader()
         let moment = try reader.pastPoint(text, option: "--to")
@@ -47,7 +51,7 @@ struct DirectoryRestore {
     /// Rebuilds the state for a rewind, and returns it with its time.
     func state(scratch: String) throws -> (state: ReplayedState, time: Int64) {
         try options.reading(path) { backups in
-            let replay = try replay(backups, scratch: scratch)
+            let replay = try pastState(backups, scratch: scratch)
             return (replay.state, replay.time)
         }
     }
@@ -77,17 +81,37 @@ struct DirectoryRestore {
             return file
         }
         defer { extendLifetime(file) }
-        var offered = state
         let opened = "/proc/self/fd/\(file.fileDescriptor)"
-        offered.snapshotPath = opened
-        guard try await isWanted(offered) else { return nil }
+        guard try await isWanted(state) else { return nil }
         Terminal.printError("sending the state of \(state.time), index \(state.index)")
         var result = try await send(opened)
         (result.file, result.state) = (path, state)
         return result
     }
 
+    /// The state to restore: that at the point, with the revocations that followed it.
     private func replay(_ backups: BackupSet, scratch: String) throws -> ChainReplay {
+        let replay = try pastState(backups, scratch: scratch)
+        guard point != .newest, replay.index < backups.chain.last else { return replay }
+        let later = try ChainReplay.furthest(of: backups, scratch: scratch)
+        if later.index < backups.chain.last {
+            let end = TimeText.text(milliseconds: later.time)
+            Terminal.printError("the backup is unreadable after \(end), and so are its revocations")
+        }
+        let count = try replay.state.repeatRevocations(
+            of: later.state,
+            revivesTokens: revivesTokens
+        )
+        if count > 0 {
+            Terminal.printError(
+                "tokens that were deleted later stay deleted: \(count); --revive-tokens brings "
+                    + "them back"
+            )
+        }
+        return replay
+    }
+
+    private func pastState(_ backups: BackupSet, scratch: String) throws -> ChainReplay {
         let replay = try ChainReplay(to: point, of: backups, scratch: scratch)
         for gap in backups.gaps {
             Terminal.printError("\(backups.text(ofGap: gap)); this restore does not need them")

@@ -34,14 +34,6 @@ struct RestoreConsent: ParsableArguments {
             preview.time = TimeText.text(milliseconds: head.time)
             preview.counts = Dictionary(uniqueKeysWithValues: head.counts.named.map { ($0, $1) })
         }
-        // Only Roost's snapshots have counts.
-        if preview.counts != nil {
-            let path = state?.snapshotPath ?? name
-            preview.returningTokens = await ReturningTokens.predicted(
-                fromSnapshotAt: path,
-                by: client
-            )
-        }
         preview.currentCounts = try await Self.counts(at: client)
         guard dryRun else {
             try Consent.ask("Go on?", preview: preview.lines, isGrave: isGrave)
@@ -135,7 +127,6 @@ struct RestoreConsent: ParsableArguments {
         var time: String?
         var counts: [String: UInt64]?
         var currentCounts: [String: UInt64]?
-        var returningTokens: [ReturningTokens.Token]?
 
         var lines: [String] {
             let rows = ["Keys", "Znodes", "Ephemerals", "ZooKeeperSessions"].map { name in
@@ -145,11 +136,12 @@ struct RestoreConsent: ParsableArguments {
             return ["A restore of \(file) replaces the data of the cluster at \(address)."] + table
                 + [
                     "Every write since \(time ?? "the snapshot") will be lost.",
-                    "That includes sessions, locks and ACL tokens. A restore has no undo.",
+                    "A restore has no undo. Sessions keep their locks and ephemeral znodes.",
+                    "Newer ACL tokens are lost; deleted ones return only with --revive-tokens.",
                     "Afterwards, restart \(RunningRestore.affectedPrograms).",
                     "To keep a copy of the present data: roost snapshot save FILE",
                     "To bring back only one folder or subtree: roost rewind --from",
-                ] + ReturningTokens.lines(predicting: returningTokens ?? [])
+                ]
         }
     }
 }

@@ -16,17 +16,17 @@ package struct RunningRestore: Encodable {
     var index: UInt64
     /// Kinds of Consul's records that Roost does not take, with their counts.
     var leftOut: [String]
-    /// The accessors of the first revoked tokens that work again, and the number of all of them.
-    var revivedTokens: [String]
-    var revivedCount: Int
     /// What was restored, if it came from a directory of backups.
     var state: RebuiltState?
 
-    static let affectedPrograms = "the programs that register themselves or hold locks"
+    static let affectedPrograms = "the programs that keep this data in memory"
 
-    package init(sending path: String, by client: ConsulClient) async throws(CommandFailure) {
+    package init(sending path: String, revivesTokens: Bool = false, by client: ConsulClient)
+        async throws(CommandFailure)
+    {
         let pieces = try SnapshotFile.naming(path) { try FilePieces(path) }
-        let request = APIRequest(.put, "/v1/snapshot", what: "restoring a snapshot")
+        let query: APIRequest.Query = revivesTokens ? [("revive-tokens", nil)] : []
+        let request = APIRequest(.put, "/v1/snapshot", query, what: "restoring a snapshot")
         let response: HTTPClientResponse
         do throws(CommandFailure) {
             defer { pieces.endProgress() }
@@ -37,10 +37,6 @@ package struct RunningRestore: Encodable {
         file = path
         index = response.headers.first(name: "X-Consul-Index").flatMap { UInt64($0) } ?? 0
         leftOut = response.headers[canonicalForm: "X-Roost-Left-Out"].map(String.init)
-        revivedTokens = response.headers[canonicalForm: "X-Roost-Revived-Tokens"].map(String.init)
-        revivedCount =
-            response.headers.first(name: "X-Roost-Revived-Count").flatMap { Int($0) } ?? 0
-        ReturningTokens.warn(ofRevived: revivedTokens, count: revivedCount)
     }
 
     func show(asJSON: Bool) throws {

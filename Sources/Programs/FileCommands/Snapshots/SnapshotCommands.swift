@@ -245,7 +245,9 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 directory may have the files of several servers. If a file that it needs is \
                 missing or damaged, it says which, and restores nothing.
 
-                Sessions are restored and expire unless their clients reconnect.
+                A running cluster keeps its sessions with their locks and ephemeral znodes, and \
+                the token that you use. Tokens that were deleted after the snapshot, or after \
+                --to, stay deleted unless you give --revive-tokens.
 
                 EXAMPLES
                   roost snapshot restore monday.snap --dry-run
@@ -267,6 +269,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
         @Option(help: "With --data-dir: name of the new node; default: n1.") var name: String?
         @Option(index: "With --data-dir: lowest index of new writes.") var firstIndex: UInt64?
         @OptionGroup var consent: RestoreConsent
+        @Flag(help: "Also bring back the tokens that were deleted since.") var reviveTokens = false
         @OptionGroup var options: ClientOptions
 
         func validate() throws {
@@ -293,12 +296,13 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 guard try await consent.isGiven(for: file, by: client, asJSON: options.json) else {
                     return
                 }
-                try await RunningRestore(sending: file, by: client).show(asJSON: options.json)
+                try await RunningRestore(sending: file, revivesTokens: reviveTokens, by: client)
+                    .show(asJSON: options.json)
             }
         }
 
         private func restoreDirectory() async throws {
-            let restore = try DirectoryRestore(file, to: to, backups)
+            let restore = try DirectoryRestore(file, to: to, revivesTokens: reviveTokens, backups)
             if let dataDir {
                 return try SnapshotFile.reporting {
                     let first = LogIndex(firstIndex ?? 1)
@@ -321,7 +325,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
                         asJSON: options.json
                     )
                 } by: {
-                    try await RunningRestore(sending: $0, by: client)
+                    try await RunningRestore(sending: $0, revivesTokens: reviveTokens, by: client)
                 }
                 try result?.show(asJSON: options.json)
             }

@@ -1,18 +1,19 @@
-internal import Bytes
+public import Bytes
 
 /// The steps that load a snapshot into a running cluster, from level 4 on. Its rows are staged in
 /// pieces, and one entry puts them in the place of the live ones. Each step may be repeated.
 ///
 /// ```
 /// each            the restore's random ID, UInt64
-/// beginRestore    RestoreScope UInt8, the snapshot's summary: byte string
+/// beginRestore    `RestoreScope` and `RestoreTerms`, the snapshot's summary: byte string
 /// stageRestore    the piece's number varint, its rows: byte string
 /// finishRestore   number of pieces varint
 /// abandonRestore  0; or 1, number of pieces varint
 /// ```
 public struct RestoreCommand: Equatable, Sendable {
     public enum Step: Equatable, Sendable {
-        case begin(RestoreScope, summary: [UInt8])
+        /// The terms are nil below level 13.
+        case begin(RestoreScope, summary: [UInt8], RestoreTerms? = nil)
         /// Pieces are numbered from 0.
         case stage(number: UInt64, rows: [UInt8])
         case finish(pieceCount: UInt64)
@@ -44,8 +45,8 @@ public struct RestoreCommand: Equatable, Sendable {
         header.encode(kind, into: &writer)
         writer.integer(id)
         switch step {
-        case .begin(let scope, let summary):
-            writer.integer(scope.rawValue)
+        case .begin(let scope, let summary, let terms):
+            scope.encode(with: terms, into: &writer)
             writer.varBytes(summary)
         case .stage(let number, let rows):
             writer.varint(number)
@@ -63,12 +64,8 @@ public struct RestoreCommand: Equatable, Sendable {
         id = try reader.integer()
         switch kind {
         case .beginRestore:
-            let offset = reader.offset
-            let tag: UInt8 = try reader.integer()
-            guard let scope = RestoreScope(rawValue: tag) else {
-                throw .badTag(offset: offset, tag: UInt64(tag))
-            }
-            step = .begin(scope, summary: try reader.byteArray())
+            let (scope, terms) = try RestoreScope.decode(from: &reader)
+            step = .begin(scope, summary: try reader.byteArray(), terms)
         case .stageRestore:
             let number = try reader.varint()
             step = .stage(number: number, rows: try reader.byteArray())
@@ -84,7 +81,9 @@ public struct RestoreCommand: Equatable, Sendable {
     var fields: [CommandSummary.Field] {
         var fields = [CommandSummary.Field("restore", Hexadecimal.text(id))]
         switch step {
-        case .begin(let scope, _): fields.append(.init("scope", "\(scope)"))
+        case .begin(let scope, _, let terms):
+            fields.append(.init("scope", "\(scope)"))
+            if terms?.revivesTokens == true { fields.append(.init("revivesTokens", "true")) }
         case .stage(let number, let rows):
             fields.append(.init("piece", "\(number)"))
             fields.append(.init("dataBytes", "\(rows.count)"))
@@ -106,6 +105,47 @@ public enum RestoreScope: UInt8, Sendable {
 
     public var hasZnodes: Bool { self != .consul }
     public var hasConsulData: Bool { self != .zooKeeper }
+
+    private static let termsBit: UInt8 = 0x80
+
+    public func encode(with terms: RestoreTerms?, into writer: inout ByteWriter) {
+        guard let terms else { return writer.integer(rawValue) }
+        writer.integer(rawValue | Self.termsBit)
+        writer.bool(terms.revivesTokens)
+        writer.varBytes(terms.cluster.bytes)
+    }
+
+    @_lifetime(reader: copy reader)
+    public static func decode(from reader: inout SpanReader) throws(BytesError)
+        -> (scope: RestoreScope, terms: RestoreTerms?)
+    {
+        let offset = reader.offset
+        let tag: UInt8 = try reader.integer()
+        guard let scope = RestoreScope(rawValue: tag & ~termsBit) else {
+            throw .badTag(offset: offset, tag: UInt64(tag))
+        }
+        guard tag & termsBit != 0 else { return (scope, nil) }
+        let revivesTokens = try reader.bool()
+        let cluster = ByteString(try reader.byteArray())
+        return (scope, RestoreTerms(cluster: cluster, revivesTokens: revivesTokens))
+    }
+}
+
+/// What decides, from level 13 on, which of the snapshot's sessions and tokens return.
+///
+/// ```
+/// the scope UInt8, plus 0x80 if terms follow: revivesTokens 0/1, cluster byte string
+/// ```
+public struct RestoreTerms: Equatable, Sendable {
+    /// The ID of the snapshot's cluster; empty if it has none.
+    public var cluster: ByteString
+    /// Whether the tokens that the running cluster has deleted return.
+    public var revivesTokens: Bool
+
+    public init(cluster: ByteString = "", revivesTokens: Bool = false) {
+        self.cluster = cluster
+        self.revivesTokens = revivesTokens
+    }
 }
 
 /// The outcome of a `RestoreCommand`.

@@ -9,7 +9,7 @@ package struct ZnodeImport {
 
     /// A placeholder for an imported session's connection. Roost's own connection IDs are odd, and
     /// with 0 a pending expiry could close the session after its client has reconnected.
-    private static let oldConnection: UInt64 = 2
+    static let oldConnection: UInt64 = 2
 
     package init(_ state: StateImport) { self.state = state }
 

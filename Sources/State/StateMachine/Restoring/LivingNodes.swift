@@ -93,7 +93,7 @@ extension ApplyTransaction {
         try reinstateChecks(ofNode: name, of: living)
     }
 
-    /// The sessions are the snapshot's, so a check that follows one takes its status from there.
+    /// A check that follows a session passes only if the state has that session, or gets it later.
     private mutating func reinstateChecks(ofNode name: ByteString, of living: LivingNodes)
         throws(StateError)
     {

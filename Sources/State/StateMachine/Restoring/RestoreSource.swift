@@ -1,4 +1,4 @@
-public import Bytes
+internal import Bytes
 public import LMDB
 public import LogCommands
 
@@ -6,6 +6,10 @@ public import LogCommands
 public struct RestoreSource: Sendable {
     public let scope: RestoreScope
     public let summary: StateSummary
+    /// Whether the restore also brings back the tokens that the cluster has deleted.
+    public var revivesTokens = false
+    /// The ID of the snapshot's cluster; nil if it has none, as another program's snapshot.
+    private let cluster: ByteString?
     private let environment: Environment
     private let tables: StateTables
     private let pieceBytes: Int
@@ -20,7 +24,9 @@ public struct RestoreSource: Sendable {
         pieceBytes: Int = RestoreLimits.pieceBytes
     ) throws(StateError) {
         let reading = try Self.reading(environment)
-        summary = try StateView(reading.reader, tables: tables).summary
+        let view = StateView(reading.reader, tables: tables)
+        summary = try view.summary
+        cluster = try view.members.clusterID
         self.scope = scope
         self.environment = environment
         self.tables = tables
@@ -31,7 +37,8 @@ public struct RestoreSource: Sendable {
     public var beginning: RestoreCommand.Step {
         var writer = ByteWriter(reserving: 256)
         summary.encode(into: &writer)
-        return .begin(scope, summary: writer.bytes)
+        let terms = RestoreTerms(cluster: cluster ?? "", revivesTokens: revivesTokens)
+        return .begin(scope, summary: writer.bytes, summary.level >= .thirteen ? terms : nil)
     }
 
     /// The disk space that the last step needs beside its copies of the snapshot.
@@ -50,23 +57,20 @@ public struct RestoreSource: Sendable {
         return bytes
     }
 
-    /// The accessors of the snapshot's valid tokens that were revoked in the running cluster. A
-    /// snapshot of the same cluster also shows those whose secrets the cluster does not remember.
-    public func tokens(revokedIn live: borrowing StateView, at time: Int64) throws(StateError)
-        -> [ByteString]
+    /// The number of the snapshot's unexpired tokens that the running cluster has revoked.
+    /// May go when `ClusterLevel.oldest` is 13.
+    public func countTokens(revokedIn live: borrowing StateView, at time: Int64) throws(StateError)
+        -> Int
     {
         let reading = try Self.reading(environment)
         let saved = StateView(reading.reader, tables: tables)
-        let cluster = try saved.members.clusterID
         let isSameCluster = try live.members.clusterID == cluster && cluster != nil
-        var revoked: [ByteString] = []
-        for token in try saved.tokens(validAt: time) {
-            let isRevoked =
-                try isSameCluster
-                ? live.tokenHolder(of: token.secret) == nil : live.isDeleted(secret: token.secret)
-            if isRevoked { revoked.append(token.accessor) }
+        let lineage = Lineage(of: summary, to: try live.summary, isSameCluster: isSameCluster)
+        var count = 0
+        for token in try saved.tokens.map(\.definition) where !token.isExpired(at: time) {
+            if try live.hasRevoked(token, lineage) { count += 1 }
         }
-        return revoked
+        return count
     }
 
     /// Returns the next piece, or nil after the last one.

@@ -11,6 +11,7 @@ extension ApplyTransaction {
         let scope = staging.scope
         let living =
             scope.hasConsulData ? try LivingNodes(in: view, beside: transaction.environment) : nil
+        let kept = try survivors(of: staging)
         let wasBootstrapped = try view.tokenTable.bootstrapIndex > 0
         let (recording, changeCount) = (recorder, changes.count)
         recorder = nil
@@ -26,12 +27,14 @@ extension ApplyTransaction {
             try insert(try stagedPiece(number), in: scope, zxids: &zxids, hash: &rowsHash)
         }
         markRestore(staging, rowsHash: rowsHash)
-        try dropStaging()
         caches = ApplyCaches()
         adoptTotals(of: staging.snapshot, in: scope)
+        try reinstate(kept)
+        try dropStaging()
         if let living {
             try touchTokenTable(wasBootstrapped: wasBootstrapped)
             try reinstate(living)
+            try reinstateSessions(of: kept)
         }
         try restoreEnsemble()
         // No single changes are reported: `RestoreMarks` tells readers that everything has changed.

@@ -7,9 +7,11 @@ internal import LogCommands
 ///
 /// ```
 /// "restore"                                    ID, pieces, bytes: UInt64; time of the last step
-///                                              Int64; RestoreScope; position of the last row: byte
-///                                              string; the snapshot's summary to the end
+///                                              Int64; `RestoreScope` and `RestoreTerms`; position
+///                                              of the last row: byte string; the snapshot's
+///                                              summary to the end
 /// "restore" 00 piece UInt64, chunk UInt32      a part of a piece
+/// "restore" 01 `Survivors.Mark`, SHA-256       nothing; only within the last step
 /// ```
 public struct Staging: Equatable, Sendable {
     public internal(set) var id: UInt64
@@ -17,12 +19,14 @@ public struct Staging: Equatable, Sendable {
     var byteCount: UInt64 = 0
     var steppedAtMilliseconds: Int64
     var scope: RestoreScope
+    var terms: RestoreTerms?
     /// The `RestoredRow.position` of the last staged row.
     var position: ByteString = ""
     var snapshot: StateSummary
 
     static let key = Array("restore".utf8)
     static let chunkTag = key + [0]
+    static let markTag = key + [1]
 
     static func prefix(ofPiece number: UInt64) -> [UInt8] {
         var writer = ByteWriter(reserving: 24)
@@ -36,7 +40,7 @@ public struct Staging: Equatable, Sendable {
         writer.integer(pieceCount)
         writer.integer(byteCount)
         writer.integer(steppedAtMilliseconds)
-        writer.integer(scope.rawValue)
+        scope.encode(with: terms, into: &writer)
         writer.varBytes(position.bytes)
         snapshot.encode(into: &writer)
     }
@@ -50,11 +54,7 @@ extension Staging {
             pieceCount = try reader.integer()
             byteCount = try reader.integer()
             steppedAtMilliseconds = try reader.integer()
-            let tag: UInt8 = try reader.integer()
-            guard let known = RestoreScope(rawValue: tag) else {
-                throw BytesError.badTag(offset: reader.offset, tag: UInt64(tag))
-            }
-            scope = known
+            (scope, terms) = try RestoreScope.decode(from: &reader)
             position = ByteString(copying: try reader.varBytes())
         } catch { throw .damaged(table: "meta", detail: "restore: \(error)") }
         snapshot = try StateSummary(decoding: reader.rest())
@@ -77,8 +77,8 @@ extension ApplyTransaction {
         guard summary.level >= .four else { return .invalid("the cluster is below level 4") }
         guard command.id != 0 else { return .invalid("the restore has no ID") }
         if command.id == summary.restores.id { return .restored(index: summary.restores.index) }
-        if case .begin(let scope, let snapshot) = command.step {
-            return try beginStaging(id: command.id, scope, snapshot: snapshot)
+        if case .begin(let scope, let snapshot, let terms) = command.step {
+            return try beginStaging(id: command.id, scope, terms, snapshot: snapshot)
         }
         guard let staging = try view.staging, staging.id == command.id else { return .dropped }
         switch command.step {
@@ -101,6 +101,7 @@ extension ApplyTransaction {
     private mutating func beginStaging(
         id: UInt64,
         _ scope: RestoreScope,
+        _ terms: RestoreTerms?,
         snapshot bytes: [UInt8]
     ) throws(StateError) -> RestoreOutcome {
         invariant(id != summary.restores.id, "a finished restore does not begin again")
@@ -116,7 +117,9 @@ extension ApplyTransaction {
             if now &- other.steppedAtMilliseconds < RestoreLimits.idleMilliseconds { return .busy }
             try dropStaging()
         }
-        try store(Staging(id: id, steppedAtMilliseconds: now, scope: scope, snapshot: snapshot))
+        var staging = Staging(id: id, steppedAtMilliseconds: now, scope: scope, snapshot: snapshot)
+        if summary.level >= .thirteen { staging.terms = terms }
+        try store(staging)
         return .staged
     }
 

@@ -202,18 +202,6 @@ extension StateView {
         }
     }
 
-    /// The tokens that have a secret and have not expired, management tokens first.
-    public func tokens(validAt time: Int64) throws(StateError) -> [TokenDefinition] {
-        var (management, others): ([TokenDefinition], [TokenDefinition]) = ([], [])
-        try forEachToken { record throws(StateError) in
-            let token = record.definition
-            guard token.accessor != TokenDefinition.anonymous, !token.isExpired(at: time)
-            else { return }
-            if record.isManagement { management.append(token) } else { others.append(token) }
-        }
-        return management + others
-    }
-
     /// The tokens that expire first, in that order.
     public func expiries(countMax: Int) throws(StateError) -> [(time: Int64, accessor: ByteString)]
     {

@@ -157,8 +157,8 @@ function askToRestore() {
       h('label.field', h('span', 'File'), h('input', { type: 'file', required: true, onchange })),
       notice(
         'warning',
-        'Every write since the snapshot is lost. Sessions, locks and tokens become the snapshot’s: ',
-        'stop what relies on a lock. Once the file is sent, Cancel no longer stops it.',
+        'Every write since the snapshot is lost. Sessions keep their locks, and deleted tokens stay deleted. ',
+        'Once the file is sent, Cancel no longer stops it.',
       ),
       field('Type “restore” to confirm', state, 'word', { required: true, pattern: 'restore' }),
     ],
@@ -167,12 +167,10 @@ function askToRestore() {
     act: async (signal) => {
       const { headers } = await send('PUT', 'snapshot', { body: state.file, signal });
       const leftOut = headers.get('X-Roost-Left-Out');
-      const revived = headers.get('X-Roost-Revived-Tokens');
       restored = notice(
-        leftOut || revived ? 'warning' : 'passing',
+        leftOut ? 'warning' : 'passing',
         `Restored at index ${headers.get('X-Consul-Index')}.`,
         leftOut && [' Left out: ', visible(leftOut), '.'],
-        revived && [' Revoked tokens work again; delete them: ', visible(revived), '.'],
       );
       return 'Restored.';
     },

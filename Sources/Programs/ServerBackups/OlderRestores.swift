@@ -3,22 +3,34 @@ import LMDB
 import LogCommands
 import NIOCore
 import NodeRuntime
+import Platform
 import Replica
 import StateMachine
 
-/// Keeps a restore from reviving the ZooKeeper sessions that the running cluster has seen end.
-/// Their programs have newer sessions by now, and would find their own former ephemeral znodes in
-/// the way.
-///
-/// Another cluster's sessions stay, since their clients may be about to move here.
-struct EndedSessions {
+/// What the server does for a restore below level 13, where the state machine takes all of the
+/// snapshot's sessions and tokens. May go when `ClusterLevel.oldest` is 13.
+struct OlderRestores {
     let engine: Engine
 
     /// The most sessions that one turn of an event loop looks up.
     private static let portionCount = 1_000
 
-    /// Closes those sessions in the snapshot's state, before its rows are proposed.
-    func close(in snapshot: Machine, _ environment: Environment, _ tables: StateTables) throws {
+    /// Throws if the restore would bring back a deleted token. Do not call it on an event loop.
+    func refuseRevival(by snapshot: RestoreSource) throws {
+        guard snapshot.summary.level < .thirteen, snapshot.scope.hasConsulData else { return }
+        let loop = engine.loops.contexts[0].loop
+        let live = try loop.submit { [engine] in engine.loops.replica(on: loop).stateSource }.wait()
+        let count = try live.read { view throws(StateError) in
+            try snapshot.countTokens(revokedIn: view, at: HostClock.wall())
+        }
+        if count > 0 { throw RestoreError.revivesTokens(count: count) }
+    }
+
+    /// Closes the ZooKeeper sessions that the running cluster has seen end in the snapshot's state,
+    /// before its rows are proposed. Their ephemeral znodes would be in their programs' way.
+    func closeEndedSessions(in snapshot: Machine, _ environment: Environment, _ tables: StateTables)
+        throws
+    {
         let (cluster, sessions) = try Self.contents(environment, tables)
         guard let cluster else { return }
         let index = snapshot.summary.clientIndex

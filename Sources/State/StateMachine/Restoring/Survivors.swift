@@ -1,0 +1,78 @@
+internal import Bytes
+internal import Crypto
+internal import LMDB
+internal import LogCommands
+
+/// What a restore does not take back, from level 13 on: sessions with their locks and ephemeral
+/// znodes, the deletions of tokens, and the token that performs it.
+struct Survivors {
+    /// Whether the snapshot is of this cluster's past.
+    fileprivate var isOwn = false
+    fileprivate var locks: LivingLocks?
+    fileprivate var ephemerals: LivingEphemerals?
+    fileprivate var revokedTokens: SpillList?
+    fileprivate var performer: KeptToken?
+
+    /// The kinds of names that are marked while the rows are replaced; see `Staging`.
+    enum Mark: UInt8 {
+        case consulSession, semaphore, zooKeeperSession, znode
+
+        fileprivate func key(_ name: [UInt8]) -> [UInt8] {
+            Staging.markTag + [rawValue] + Array(SHA256.hash(data: name))
+        }
+    }
+}
+
+extension ApplyTransaction {
+    /// Call it before the restore changes the state. Nothing survives below level 13.
+    mutating func survivors(of staging: Staging) throws(StateError) -> Survivors {
+        var survivors = Survivors()
+        guard summary.level >= .thirteen else { return survivors }
+        let terms = staging.terms ?? RestoreTerms()
+        let isSameCluster =
+            try view.members.clusterID == terms.cluster && !terms.cluster.bytes.isEmpty
+        let lineage = Lineage(of: staging.snapshot, to: summary, isSameCluster: isSameCluster)
+        survivors.isOwn = lineage != .foreign
+        if staging.scope.hasZnodes {
+            survivors.ephemerals = try saveEphemerals(isOwn: lineage != .foreign)
+        }
+        guard staging.scope.hasConsulData else { return survivors }
+        survivors.locks = try saveLocks()
+        survivors.performer = try performingToken()
+        if !terms.revivesTokens {
+            survivors.revokedTokens = try revokedTokens(in: staging, lineage)
+        }
+        return survivors
+    }
+
+    /// Writes all that needs no node into the restored rows. It reads the marks.
+    mutating func reinstate(_ survivors: Survivors) throws(StateError) {
+        if let ephemerals = survivors.ephemerals {
+            try reinstate(ephemerals, isOwn: survivors.isOwn)
+        }
+        if let locks = survivors.locks { try reinstateKeys(of: locks, isOwn: survivors.isOwn) }
+        if let accessors = survivors.revokedTokens {
+            for accessor in accessors { _ = try apply(DeleteToken(accessor: ByteString(accessor))) }
+        }
+        if let performer = survivors.performer { try preventLockout(of: performer) }
+    }
+
+    /// Call it when the catalog has the living nodes again.
+    mutating func reinstateSessions(of survivors: Survivors) throws(StateError) {
+        if let locks = survivors.locks { try reinstateSessions(of: locks) }
+    }
+
+    /// - Returns: false if the name has the mark already.
+    @discardableResult
+    mutating func markLiving(_ mark: Survivors.Mark, _ name: [UInt8]) throws(StateError) -> Bool {
+        let key = mark.key(name)
+        guard try row(key.rawSpan, in: tables.meta) == nil else { return false }
+        try put(key.rawSpan, RawSpan(), in: tables.meta)
+        return true
+    }
+
+    func isLiving(_ mark: Survivors.Mark, _ name: [UInt8]) throws(StateError) -> Bool {
+        let key = mark.key(name)
+        return try row(key.rawSpan, in: tables.meta) != nil
+    }
+}

@@ -1,0 +1,381 @@
+import Bytes
+import ConsulACL
+import LogCommands
+import StateMachine
+import Testing
+
+/// A restore gave held locks to second holders, and made revoked tokens work again.
+@Suite struct SurvivorTests {
+    private let live: StateFixture
+    private static let long = String(repeating: "x", count: 5_000)
+    private static let (first, second) = (SessionID(1), SessionID(2))
+    private static let operatorID: ByteString = "11111111-1111-1111-1111-111111111111"
+
+    init() throws { live = try Self.cluster("own") }
+
+    private static func cluster(_ id: ByteString, level: ClusterLevel = .newest) throws
+        -> StateFixture
+    {
+        let state = try StateFixture()
+        try state.machine.raiseLevel(to: level)
+        (state.index, state.headerLevel) = (state.machine.summary.appliedIndex, level)
+        let member = RecordCluster.Member(node: 1, name: "n1", address: "h:1", directoryID: "d")
+        try state.apply(.recordCluster(RecordCluster(level: level, id: id, members: [member])))
+        try state.register("n1")
+        return state
+    }
+
+    /// The steps that restore the state as it is now.
+    private func save(_ state: StateFixture, revivesTokens: Bool = false) throws
+        -> [RestoreCommand.Step]
+    {
+        var source = try RestoreSource(state.environment, state.tables, scope: .everything)
+        source.revivesTokens = revivesTokens
+        var steps = [source.beginning]
+        while let rows = try source.nextPiece() {
+            steps.append(.stage(number: UInt64(steps.count - 1), rows: rows))
+        }
+        return steps + [.finish(pieceCount: UInt64(steps.count - 1))]
+    }
+
+    private func restore(
+        _ steps: [RestoreCommand.Step],
+        into other: StateFixture? = nil,
+        as header: CommandHeader? = nil
+    ) throws {
+        let state = other ?? live
+        let id = state.index
+        let outcomes = try steps.map {
+            try state.apply(.restore(RestoreCommand(id: id, $0)), header)
+        }
+        #expect(outcomes.last == .restore(.restored(index: state.machine.summary.clientIndex)))
+        try expectNoFlaw(in: state)
+    }
+
+    private func expectNoFlaw(in state: StateFixture) throws {
+        var flaws: [StateFlaw] = []
+        try state.read { view in
+            var check = ReferenceCheck(view) {
+                flaws.append($0)
+                return true
+            }
+            try check.run()
+        }
+        #expect(flaws.isEmpty)
+    }
+
+    // MARK: Consul's locks
+
+    private func sessions() throws -> [ByteString] {
+        try live.read { try $0.consulSessions().map(\.definition.id) }
+    }
+
+    @Test(arguments: ["lock", long])
+    func `a holder keeps a key that the snapshot gives to an earlier one`(_ name: String) throws {
+        for id: ByteString in ["a", "b", "c"] { try live.openConsulSession(id) }
+        try live.key(.lock, name, Self.long, session: "a")
+        let saved = try save(live)
+        try live.key(.unlock, name, session: "a")
+        for key in [name, name + "2"] { try live.key(.lock, key, "b" + name, session: "b") }
+        let held = try [name, name + "2"].map(live.entry)
+        try restore(saved)
+        #expect(try [name, name + "2"].map(live.entry) == held)
+        #expect(try live.key(.lock, name, session: "c") == .key(false))
+        #expect(try live.key(.unlock, name, session: "b") == .key(true))
+        #expect(try live.key(.lock, name, session: "c") == .key(true))
+    }
+
+    @Test(arguments: [ClusterLevel.twelve, .thirteen])
+    func `from level 13 on a newer session survives`(level: ClusterLevel) throws {
+        let state = try Self.cluster("own", level: level)
+        let saved = try save(state)
+        try state.openConsulSession("a")
+        try state.openSession()
+        let session = try state.read { try $0.consulSession("a") }
+        try restore(saved, into: state)
+        #expect(try state.read { try $0.consulSession("a") } == (level == .twelve ? nil : session))
+        #expect(state.machine.summary.zooKeeperSessionCount == (level == .twelve ? 0 : 1))
+    }
+
+    @Test func `a lock that was given up is free, and an ended session does not return`() throws {
+        try live.openConsulSession("alive")
+        try live.openConsulSession("ended", lockDelayNanoseconds: 0)
+        try live.openConsulSession("deleting", behavior: .delete)
+        for id in ["alive", "ended", "deleting"] {
+            try live.key(.lock, id, "old", session: ByteString(id))
+        }
+        let saved = try save(live)
+        try live.key(.unlock, "alive", "new", session: "alive")
+        for id: ByteString in ["ended", "deleting"] {
+            try live.apply(.destroyConsulSession(DestroyConsulSession(id: id)))
+        }
+        try restore(saved)
+        #expect(try sessions() == ["alive"] && live.tree("").keys == ["alive", "ended"])
+        #expect(try live.entry("alive")?.value == Array("old".utf8))
+        try live.openConsulSession("next")
+        for key in ["alive", "ended"] {
+            #expect(try live.key(.lock, key, session: "next") == .key(true))
+        }
+    }
+
+    @Test func `another cluster's session comes along, but takes no key that is held here`() throws
+    {
+        let other = try Self.cluster("other")
+        try other.openConsulSession("moved")
+        for key in ["both", "theirs"] { try other.key(.lock, key, session: "moved") }
+        try live.openConsulSession("own")
+        try live.key(.lock, "both", session: "own")
+        try restore(try save(other))
+        #expect(try ["both", "theirs"].map { try live.entry($0)?.session } == ["own", "moved"])
+    }
+
+    @Test(arguments: [(0, 15_000), (40_000, 40_000), (3_600_000, 60_000)] as [(Int64, Int64)])
+    func `the successor of a session without a node waits for its delay or TTL`(
+        ttl: Int64,
+        wait: Int64
+    ) throws {
+        try live.openConsulSession("next")
+        let saved = try save(live)
+        try live.register("new")
+        let session = SessionDefinition(id: "a", node: "new", ttlMilliseconds: ttl)
+        try live.apply(.createConsulSession(CreateConsulSession(session)))
+        try live.key(.lock, "lock", session: "a")
+        try restore(saved)
+        #expect(try sessions() == ["next"] && live.entry("lock")?.session == "")
+        live.time += wait - 1
+        #expect(try live.key(.lock, "lock", session: "next") == .key(false))
+        live.time += 1
+        #expect(try live.key(.lock, "lock", session: "next") == .key(true))
+    }
+
+    @Test func `a semaphore keeps its list of holders`() throws {
+        let flags: UInt64 = 0xE0F6_9A2B_AA41_4DE0
+        try live.key(.set, "pool/.lock", "nobody", flags: flags)
+        let saved = try save(live)
+        try live.openConsulSession("a")
+        try live.key(.lock, "pool/a", flags: flags, session: "a")
+        try live.key(.set, "pool/.lock", "a", flags: flags)
+        let list = try live.entry("pool/.lock")
+        try restore(saved)
+        #expect(try live.entry("pool/.lock") == list)
+    }
+
+    // MARK: Ephemeral znodes
+
+    @Test(arguments: ["locks", long])
+    func `an ephemeral znode stays with its ancestors and access list`(_ name: String) throws {
+        let saved = try save(live)
+        let user = Identity(scheme: "digest", id: "user:hash")
+        let closed = [ACLEntry(permissions: .all, identity: user)]
+        let path = "/\(name)/db/holder"
+        try live.openSession(Self.first)
+        try live.create("/\(name)")
+        try live.create("/\(name)/other")
+        try live.create("/\(name)/db", flags: 4, request: .container)
+        try live.create(path, name, flags: 1, acl: closed, session: Self.first)
+        let stat = try live.stat(path)
+        try restore(saved)
+        #expect(try live.stat(path) == stat && live.data(path) == Array(name.utf8))
+        #expect(try live.children("/\(name)") == ["db"])
+        #expect(try live.setData(path, "") == .failed(.noAuth))
+        #expect(try live.setData(path, "", as: [user]) != .failed(.noAuth))
+        try live.znode(.closeSession(CloseSession()), session: Self.first)
+        #expect(try live.znode(.deleteContainer(path: ByteString("/\(name)/db"))) == .deleted)
+    }
+
+    @Test func `a new candidate queues behind the holder, and no former one before it`() throws {
+        try live.create("/lock")
+        for id in [Self.first, Self.second] {
+            try live.openSession(id)
+            try live.create("/lock/n-", flags: 3, session: id)
+        }
+        let saved = try save(live)
+        try live.delete("/lock/n-0000000000")
+        try live.znode(.closeSession(CloseSession()), session: Self.second)
+        try live.create("/lock/n-", flags: 2)
+        try live.create("/lock/n-", flags: 3, session: Self.first)
+        try restore(saved)
+        #expect(live.machine.summary.zooKeeperSessionCount == 1)
+        try live.create("/lock/n-", flags: 2)
+        #expect(try live.children("/lock") == ["n-0000000003", "n-0000000004"])
+    }
+
+    @Test func `an ephemeral znode that both have leaves its parent's stat alone`() throws {
+        try live.openSession(Self.first)
+        try live.create("/ids")
+        try live.create("/ids/1", flags: 1, session: Self.first)
+        let stat = try live.stat("/ids")
+        try restore(try save(live))
+        #expect(try live.stat("/ids") == stat)
+    }
+
+    @Test func `a living znode replaces whatever has its path, except a subtree`() throws {
+        let other = try Self.cluster("other")
+        try other.openSession(Self.second)
+        for path in ["/ephemeral", "/parent", "/theirs"] {
+            try other.create(path, flags: 1, session: Self.second)
+        }
+        for path in ["/leaf", "/tree", "/tree/child"] { try other.create(path) }
+        try live.openSession(Self.first)
+        try live.create("/parent")
+        let paths = ["/ephemeral", "/leaf", "/parent/child", "/tree"]
+        for path in paths { try live.create(path, flags: 1, session: Self.first) }
+        try restore(try save(other))
+        let owners = try (paths + ["/theirs"]).map { try live.stat($0)?.ephemeralOwner }
+        #expect(owners == [1, 1, 1, 0, 2])
+    }
+
+    @Test func `a quota counts the znodes that stay`() throws {
+        let quota = "/zookeeper/quota/q"
+        for path in ["/q", quota, quota + "/zookeeper_limits", quota + "/zookeeper_stats"] {
+            try live.create(path)
+        }
+        try live.openSession(Self.first)
+        try live.create("/q/both", "1", flags: 1, session: Self.first)
+        let saved = try save(live)
+        try live.create("/q/new", "23", flags: 1, session: Self.first)
+        try restore(saved)
+        #expect(try live.data(quota + "/zookeeper_stats") == Array("count=3,bytes=3".utf8))
+    }
+
+    // MARK: Tokens
+
+    private func create(
+        _ secret: ByteString,
+        accessor: ByteString? = nil,
+        policy: ByteString? = nil,
+        in state: StateFixture
+    ) throws {
+        let token = TokenDefinition(
+            accessor: accessor ?? ByteString("of-\(secret)"),
+            secret: secret
+        )
+        var write = WriteToken(token, isNew: true)
+        write.policies = policy.map { [.id($0)] } ?? []
+        try state.apply(.acl(.writeToken(write)))
+    }
+
+    private func revoke(_ secret: ByteString, in state: StateFixture) throws {
+        try state.apply(.deleteToken(DeleteToken(accessor: ByteString("of-\(secret)"))))
+    }
+
+    private func secrets(in state: StateFixture) throws -> [ByteString] {
+        try state.read { try $0.tokens.map(\.definition.secret).sorted() }
+    }
+
+    @Test(arguments: [false, true])
+    func `a deleted token returns only on request`(revivesTokens: Bool) throws {
+        for secret: ByteString in ["kept", "leaked"] { try create(secret, in: live) }
+        let saved = try save(live, revivesTokens: revivesTokens)
+        try revoke("leaked", in: live)
+        for _ in 0..<2 {
+            try restore(saved)
+            #expect(try secrets(in: live) == (revivesTokens ? ["kept", "leaked"] : ["kept"]))
+        }
+    }
+
+    @Test func `a token that only a wrong restore removed returns, and a revoked one does not`()
+        throws
+    {
+        let other = try Self.cluster("other")
+        for secret: ByteString in ["kept", "leaked"] { try create(secret, in: live) }
+        try create("leaked", in: other)
+        let right = try save(live)
+        try revoke("leaked", in: live)
+        try restore(try save(other))
+        #expect(try secrets(in: live) == [])
+        try restore(right)
+        #expect(try secrets(in: live) == ["kept"])
+    }
+
+    @Test func `a token stays deleted although its secret is not remembered`() throws {
+        let (state, saved) = (
+            try Self.cluster("own", level: .eleven), try Self.cluster("own", level: .eleven)
+        )
+        for one in [state, saved] { try create("leaked", in: one) }
+        try revoke("leaked", in: state)
+        for one in [state, saved] { try one.machine.raiseLevel(to: .newest) }
+        state.index = state.machine.summary.appliedIndex
+        try restore(try save(saved), into: state)
+        #expect(try secrets(in: state) == [])
+    }
+
+    @Test func `below level 13 the server can count the tokens that would return`() throws {
+        let (state, saved) = (
+            try Self.cluster("own", level: .twelve), try Self.cluster("own", level: .twelve)
+        )
+        for one in [state, saved] {
+            for secret: ByteString in ["kept", "leaked"] { try create(secret, in: one) }
+        }
+        let source = try RestoreSource(saved.environment, saved.tables, scope: .everything)
+        #expect(try state.read { try source.countTokens(revokedIn: $0, at: 0) } == 0)
+        try revoke("leaked", in: state)
+        #expect(try state.read { try source.countTokens(revokedIn: $0, at: 0) } == 1)
+    }
+
+    private func setPolicy(_ id: ByteString, _ rules: [AccessRule], in state: StateFixture) throws {
+        let policy = PolicyDefinition(id: id, name: "admins", text: "", rules: rules)
+        try state.apply(.acl(.setPolicy(policy, isNew: true)))
+    }
+
+    /// What the snapshot has in the place of the token that restores it.
+    enum Rival: CaseIterable {
+        case nothing, weakerToken, sameSecret, sameAccessor, weakerPolicy, sameName
+    }
+
+    @Test(arguments: Rival.allCases)
+    func `the token that restores can restore again`(_ rival: Rival) throws {
+        let (other, id) = (try Self.cluster("other"), Self.operatorID)
+        switch rival {
+        case .nothing: break
+        case .weakerToken: try create("mine", accessor: id, in: other)
+        case .sameSecret: try create("mine", in: other)
+        case .sameAccessor: try create("theirs", accessor: id, in: other)
+        case .weakerPolicy: try setPolicy("p", [], in: other)
+        case .sameName: try setPolicy("q", [], in: other)
+        }
+        try setPolicy("p", AccessRule.management, in: live)
+        try create("mine", accessor: id, policy: "p", in: live)
+        try create("newer", in: live)
+        let scope = RightsScope(datacenter: "dc1", allowsByDefault: false)
+        var header = live.header()
+        header.token = UUIDValue(id.bytes)
+        header.permit = WritePermit(
+            aclIndex: live.index,
+            scope: scope,
+            rights: [.fixed(AccessRight(.acl, .write))]
+        )
+        let saved = try save(other)
+        for _ in 0..<2 { try restore(saved, as: header) }
+        #expect(try secrets(in: live) == ["mine"])
+    }
+
+    @Test(arguments: [false, true])
+    func `a past state takes later revocations, and the successor of its management token`(
+        revivesTokens: Bool
+    ) throws {
+        let past = try Self.cluster("own")
+        for state in [past, live] {
+            try create("kept", in: state)
+            try create("root", policy: TokenDefinition.management, in: state)
+        }
+        try create("newer", in: live)
+        try create("successor", policy: TokenDefinition.management, in: live)
+        try revoke("root", in: live)
+        try live.apply(.object(.set(try #require(RevokedCertificate(serial: "0A")).object)))
+        let summary = past.machine.summary
+        let count = try live.read {
+            try $0.repeatRevocations(
+                in: past.environment,
+                past.tables,
+                at: summary,
+                revivesTokens: revivesTokens
+            )
+        }
+        #expect(count == (revivesTokens ? 0 : 1))
+        #expect(try secrets(in: past) == ["kept", revivesTokens ? "root" : "successor"])
+        #expect(try past.read { try $0.objects(.revokedCertificate).count } == 1)
+        #expect(try past.read { try $0.summary } == summary)
+        try expectNoFlaw(in: past)
+    }
+}
