@@ -56,7 +56,7 @@ package enum Promise: String, CaseIterable, Sendable {
         case .atomicTransactions: [Mutant.cutsMultis, Mutant.skipsRollback]
         case .currentRights:
             [Mutant.keepsOldRules, Mutant.keepsExpiredTokens, Mutant.ignoresPermits]
-        case .deletedSecrets: [Mutant.forgetsDeletedSecrets]
+        case .deletedSecrets: [Mutant.forgetsDeletedSecrets, RestoreMutant.revivesTokens]
         case .wallClockDates: [Mutant.ignoresClockSteps]
         case .noIgnoredDiskErrors: [Mutant.retriesFailedFlush]
         case .connectionOrder: [Mutant.skipsForwardedWrite, Mutant.swapsForwardedWrites]
@@ -71,14 +71,15 @@ package enum Promise: String, CaseIterable, Sendable {
         case .freshQueryResults: [WatchMutant.answersUnconfirmed]
         case .cutOffServersEndQueries: [WatchMutant.keepsQueries]
         case .queriesSurviveElections: [WatchMutant.givesUpAtElections]
-        case .indexesSurviveRestores: RestoreMutant.allCases
+        case .indexesSurviveRestores:
+            [RestoreMutant.showsSavedIndexes, RestoreMutant.showsSavedZxids]
         case .fullSessionTimeout: [Mutant.dropsRenewals, Mutant.ignoresTTL, Mutant.expiresReturned]
         case .busyServersKeepSessions:
             [Mutant.overlooksBusyLoop, Mutant.hidesBusyFollower, Mutant.claimsNoLeases]
         case .deadClientsExpireInTime: [Mutant.staysBusy, Mutant.hidesStartedLeases]
         case .ephemeralZnodes: [Mutant.keepsSessions]
         case .sessionInvalidation: [Mutant.releasesInsteadOfDeleting]
-        case .oneLockHolder: []
+        case .oneLockHolder: [RestoreMutant.endsNewerSessions]
         case .fencing: [Mutant.repeatsFences]
         case .lockDelay: [Mutant.ignoresLockDelay]
         case .noticeOfLoss: [LinkMutant.keepsCutOffClients, LinkMutant.losesRenewals]

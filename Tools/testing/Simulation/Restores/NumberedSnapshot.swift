@@ -17,7 +17,8 @@ struct NumberedSnapshot {
 
     static let names: [ByteString] = ["/a", "/b", "/c", "/d", "/e", "/f"]
 
-    init(number: Int, in run: SimulationRun) throws {
+    /// - Parameter clients: those whose locks and tokens the snapshot may contest.
+    init(number: Int, against clients: [LastingClient] = [], in run: SimulationRun) throws {
         let dice = run.dice
         let scope: RestoreScope = dice.pick([.everything, .everything, .consul, .zooKeeper])
         let storage = try NodeStorage(directory: "\(run.directory)/snapshot-\(number)", mutant: nil)
@@ -35,10 +36,12 @@ struct NumberedSnapshot {
         }
         let first = machine.summary.appliedIndex + 1
         let header = CommandHeader(timeMilliseconds: Int64(number))
+        var payloads = (commands + [LastingClient.registration]).map { $0.encode(header) }
+        for client in clients where dice.chance(500) {
+            payloads += client.rivalry(inSnapshot: number)
+        }
         _ = try machine.apply(
-            zip(first..., commands).map {
-                CommittedEntry(index: $0, term: 1, payload: $1.encode(header))
-            }
+            zip(first..., payloads).map { CommittedEntry(index: $0, term: 1, payload: $1) }
         )
         try machine.raiseLevel(to: .newest)
         self.number = number

@@ -5,7 +5,7 @@ import Replica
 import StateMachine
 
 /// A run of one seed in which two operators restore snapshots into a cluster with all faults of
-/// `SimulationRun`, while a client writes.
+/// `SimulationRun`, while a client writes, and others take locks and revoke tokens.
 ///
 /// Each snapshot has a number of its own in all its keys and znodes. So a state shows which one it
 /// holds, and whether all of it.
@@ -22,6 +22,12 @@ package final class RestoreRun {
     package private(set) var endings: [Ending: Int] = [:]
     /// How often the indexes of a replaced key or znode were compared.
     package var comparedCount: Int { indexes.changeCount }
+    /// How often a lock or a revocation was checked across a restore.
+    package var survivalCount: Int { survivors.survivalCount }
+    private let mutant: RestoreMutant?
+    private var survivors = SurvivorChecker()
+    /// The clients that have proposed all their commands.
+    private var settled: [LastingClient] = []
     private var operators: [RestoreOperator] = []
     private var snapshotCount = 0
     /// Snapshots by the index of their restore, as a node or an operator saw it.
@@ -36,6 +42,7 @@ package final class RestoreRun {
 
     /// - Parameter directory: where the states are stored; best in memory.
     package init(seed: UInt64, mutant: RestoreMutant? = nil, directory: String) throws {
+        self.mutant = mutant
         indexes = RestoredIndexChecker(mutant: mutant)
         cluster = try SimulationRun(
             seed: seed,
@@ -67,6 +74,7 @@ package final class RestoreRun {
         operators = [RestoreOperator(in: self), RestoreOperator(in: self)]
         for person in operators { person.planRestore() }
         planWrite()
+        for client in LastingClient.all { plan(client) }
         planInspection()
         cluster.injector.begin()
         cluster.pass(until: cluster.now + cluster.settings.faultyMicroseconds)
@@ -80,7 +88,8 @@ package final class RestoreRun {
 
     func makeSnapshot() throws -> NumberedSnapshot {
         snapshotCount += 1
-        let snapshot = try NumberedSnapshot(number: snapshotCount, in: cluster)
+        var snapshot = try NumberedSnapshot(number: snapshotCount, against: settled, in: cluster)
+        snapshot.source.revivesTokens = mutant == .revivesTokens
         if !snapshot.source.scope.hasConsulData { withoutKeys.insert(snapshot.number) }
         return snapshot
     }
@@ -96,11 +105,27 @@ package final class RestoreRun {
             }
             acknowledged = max(acknowledged, index)
             record(snapshot.number, at: index)
+            if mutant == .endsNewerSessions { propose(settled.flatMap(\.ending)[...]) {} }
         case .failed(let failure):
             endings[failure == .busy ? .busy : .failed, default: 0] += 1
             if case .invalid(let reason) = failure { fail("a restore is refused: \(reason)") }
             failed.insert(snapshot.number)
         case .unknown, nil: endings[.unknown, default: 0] += 1
+        }
+    }
+
+    private func plan(_ client: LastingClient) {
+        after(cluster.dice.skewed(1_000...(10 * Self.second))) { [unowned self] in
+            propose(client.payloads[...]) { [unowned self] in settled.append(client) }
+        }
+    }
+
+    /// Proposes one payload after the other, until one has no outcome.
+    private func propose(_ payloads: ArraySlice<[UInt8]>, then finish: @escaping () -> Void) {
+        guard let payload = payloads.first else { return finish() }
+        let place = cluster.dice.pick(cluster.hosts).place
+        Proposer.propose(payload, at: place, in: cluster) { [unowned self] completion in
+            if case .applied = completion { propose(payloads.dropFirst(), then: finish) }
         }
     }
 
@@ -136,6 +161,12 @@ package final class RestoreRun {
             if let flaw = try indexes.flaw(in: view) {
                 let text = "node \(process.host.id.rawValue): \(flaw)"
                 cluster.invariants.fail(text, breaking: .indexesSurviveRestores)
+            }
+            if let (text, promise) = try survivors.flaw(in: view) {
+                cluster.invariants.fail(
+                    "node \(process.host.id.rawValue): \(text)",
+                    breaking: promise
+                )
             }
             let marks = try view.summary.restores
             if marks.znodesIndex > 0 {

@@ -8,6 +8,10 @@ package enum RestoreMutant: String, CaseIterable, Sendable {
     case showsSavedIndexes
     /// Shows restored znodes with the snapshot's mzxid.
     case showsSavedZxids
+    /// Ends the sessions that the snapshot lacks, and so frees their locks at once.
+    case endsNewerSessions
+    /// Brings back the snapshot's tokens that the cluster has deleted.
+    case revivesTokens
 }
 
 /// Checks the indexes of the keys and znodes that snapshots bring, in the states of all nodes.
