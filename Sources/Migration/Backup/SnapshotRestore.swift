@@ -5,7 +5,8 @@ package import RaftStore
 package import StateMachine
 
 /// Creates the data directory of a new single-node cluster from a state. The log begins after the
-/// state. The cluster has a new ID, so that nodes of the old one refuse it; further nodes join it.
+/// state, and above the indexes that the old cluster has used. The cluster has a new ID, so that
+/// nodes of the old one refuse it; further nodes join it.
 package enum SnapshotRestore {
     /// Where an interrupted restore of 0.6.0 or older left its log.
     private static let unfinishedLog = "begun"
@@ -32,8 +33,7 @@ package enum SnapshotRestore {
     }
 
     /// Creates a data directory from a backup, which is verified first.
-    /// - Parameter firstIndex: the lowest index of the new log. It prevents the reuse of indexes
-    ///   that the old cluster gave out after the backup.
+    /// - Parameter firstIndex: the lowest index of the new log, if that is to be even higher.
     package static func restore(
         _ file: BackupFile,
         to path: String,
@@ -118,13 +118,15 @@ package enum SnapshotRestore {
         _ name: String,
         _ machine: Machine,
         _ environment: Environment,
-        _ index: LogIndex,
+        _ indexMin: LogIndex,
         _ term: Term
     ) throws(StoreError) -> SnapshotManifest {
+        let summary = machine.summary
+        let skipped = skippedIndexCount(after: summary.clientIndex, at: wallMilliseconds())
+        let index = max(indexMin, LogIndex(summary.appliedIndex + skipped))
         do throws(StateError) {
-            let skipsIndexes = index.rawValue > machine.summary.appliedIndex
             try machine.forgetMembers(skippingTo: index.rawValue)
-            if skipsIndexes { try machine.markRestored() }
+            try machine.markRestored()
         } catch { throw .database("\(directory.path): \(error)") }
         let manifest = try writeSnapshot(
             of: environment,
@@ -135,6 +137,16 @@ package enum SnapshotRestore {
         )
         try createLog(in: directory, name: name, behind: manifest)
         return manifest
+    }
+
+    /// How many indexes a new cluster skips, since the old one may have given them out as fencing
+    /// numbers. No cluster makes a write in each microsecond, so the clock is ahead of its indexes.
+    /// If they began above the clock, the gap at least grows with the time.
+    /// - Parameter last: the state's last index, as clients see it.
+    package static func skippedIndexCount(after last: UInt64, at milliseconds: Int64) -> UInt64 {
+        let milliseconds = UInt64(max(milliseconds, 1))
+        let microseconds = milliseconds * 1_000
+        return last < microseconds ? microseconds - last : milliseconds
     }
 
     private static let node = NodeID(1)

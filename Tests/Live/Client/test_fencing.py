@@ -4,12 +4,12 @@ import contextlib
 import re
 import signal
 import sqlite3
-import time
 
 import pytest
 import requests
 from harness.commands import background, error, put, run, stored, text
 from harness.configured import OnLoopback, acl_settings
+from harness.releases import tool
 from harness.servers import REPOSITORY
 
 ROOT = "5d0c5e2a-7b1f-4c3d-9e8a-6f4b2a1c0d9e"
@@ -57,19 +57,27 @@ def test_a_semaphore_is_no_lock(consul, name):
 
 
 @pytest.mark.roost_only
-def test_the_number_grows_after_a_restore_with_a_first_index(launch, tmp_path):
-    old = launch()
-    put(old, "kv/kept", data=b"1")
-    run(old, "snapshot", "save", tmp_path / "monday.snap")
-    last = [fence(old, "job") for _ in range(2)][-1]
-    old.kill()
-    first = time.time_ns() // 1000
-    run(old, "snapshot", "restore", tmp_path / "monday.snap", "--data-dir", tmp_path / "new", "--first-index", first)
-    new = launch(data=tmp_path / "new")
-    restored = fence(new, "job")
-    new.kill()
-    assert last < first <= restored < fence(new.start(), "job")
-    assert text(new, "kv", "get", "kept") == "1"
+@pytest.mark.parametrize("first", [1, 1 << 60], ids=["usual", "above the clock"])
+def test_the_number_grows_in_each_new_cluster(launch, tmp_path, first):
+    server, file = launch(arguments=[f"--first-index={first}"]), tmp_path / "monday.snap"
+    put(server, "kv/kept", data=b"1")
+    run(server, "snapshot", "save", file)
+    fences = [fence(server, "job") for _ in range(2)]
+    for number, way in enumerate(["recover", "state", "restore"] if first == 1 else ["restore"]):
+        server.kill()
+        new = tmp_path / f"new{number}"
+        if way == "restore":
+            run(server, "snapshot", "restore", file, "--data-dir", new)
+        elif way == "recover":
+            tool(server, "recover", server.data, "--yes", "--into", new)
+        else:
+            tool(server, "state", server.data, "--write-directory", new)
+        server = launch(data=new)
+        fences.append(fence(server, "job"))
+    server.kill()
+    fences.append(fence(server.start(), "job"))
+    assert fences == sorted(set(fences)) and (first > 1 or fences[2] > 10**15)
+    assert text(server, "kv", "get", "kept") == "1"
 
 
 @pytest.mark.long

@@ -62,7 +62,11 @@ def test_what_is_saved_is_what_comes_back(filled, tmp_path):
     filled.kill()
     again = restored(filled, file, tmp_path / "again")
     try:
-        assert everything(again) == before
+        keys, znodes = everything(again)
+        restored_at = keys["app/k0"][2]
+        assert restored_at > 10**15 and znodes == before[1]
+        assert keys == {key: (value, created, restored_at, flags)
+                        for key, (value, created, _, flags) in before[0].items()}
         connection = consul_connection(again.http)
         assert put(connection, "app/k0", b"goes on") == (200, b"true")
         _, body = http_get(f"{again.http}/v1/kv/app/k0")

@@ -11,7 +11,7 @@ struct RecoverCommand: ParsableCommand {
             For a cluster that has permanently lost its quorum. If a quorum can be restored, do \
             that instead: nothing is lost. Without --yes this only shows what would be recovered \
             and what may be lost. The original directory is never changed. The new cluster has a \
-            new ID and rejects nodes of the old one.
+            new ID, rejects nodes of the old one, and begins above its indexes.
 
             Includes entries not known to be committed, because clients may have received their \
             acknowledgment; --committed-only omits them.
@@ -127,9 +127,10 @@ struct RecoverCommand: ParsableCommand {
             if !options.json { output.line("nothing was changed; use --yes to create \(target)") }
             return ExitCodes.unconfirmed
         }
-        let manifest = try StateExport(source()).writeDirectory(target, name: name ?? found)
+        let export = try StateExport(source())
+        _ = try export.writeDirectory(target, name: name ?? found)
         if !options.json {
-            output.line("created \(target) with all entries up to \(manifest.index.rawValue)")
+            output.line("created \(target) with all entries up to \(export.index.rawValue)")
         }
         return .success
     }

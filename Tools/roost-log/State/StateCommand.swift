@@ -161,13 +161,14 @@ struct StateCommand: ParsableCommand {
         if let writeDirectory {
             let beginning = try StateExport(source)
             let manifest = try beginning.writeDirectory(writeDirectory, name: name)
-            report(writeDirectory, manifest, output)
+            report(writeDirectory, manifest, after: beginning.index, output)
         } else if let writeSnapshot {
             guard let membership else {
                 throw InspectionFailure.other("unknown membership at that entry")
             }
             let beginning = try StateExport(source)
-            report(writeSnapshot, try beginning.writeSnapshot(writeSnapshot, membership), output)
+            let manifest = try beginning.writeSnapshot(writeSnapshot, membership)
+            report(writeSnapshot, manifest, after: beginning.index, output)
         } else if summary {
             report(source, output)
         } else {
@@ -215,14 +216,19 @@ struct StateCommand: ParsableCommand {
         }
     }
 
-    private func report(_ path: String, _ manifest: SnapshotManifest, _ output: Output) {
+    private func report(
+        _ path: String,
+        _ manifest: SnapshotManifest,
+        after index: LogIndex,
+        _ output: Output
+    ) {
         guard options.json else {
-            output.line("wrote the state after entry \(manifest.index.rawValue) to \(path)")
+            output.line("wrote the state after entry \(index.rawValue) to \(path)")
             return
         }
         output.json { json in
             json.member("written", path)
-            json.member("index", manifest.index.rawValue)
+            json.member("index", index.rawValue)
             json.member("term", manifest.term.rawValue)
             json.member("snapshot", manifest.name)
             json.member("bytes", manifest.byteCount)

@@ -8,7 +8,8 @@ import StateMachine
 /// Writes a state from which servers can start.
 struct StateExport {
     let state: ReplayedState
-    private let index: LogIndex
+    /// The last entry of the state. A new cluster's log begins higher.
+    let index: LogIndex
     private let term: Term
 
     init(_ source: StateSource) throws {

@@ -237,9 +237,8 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 With --data-dir, it creates a new cluster of one server in an empty directory. Run \
                 it as the server's user. Start that server with `roost server --data-dir DIR`, and \
                 the others with --join and empty directories. Stop the old cluster before clients \
-                connect to the new one. The new cluster continues from the snapshot's index. If \
-                clients use indexes as fencing numbers, give a --first-index above all that the \
-                old cluster used.
+                connect to the new one. Its indexes begin above the snapshot's and above the \
+                clock's microseconds, so that fencing numbers keep rising.
 
                 From a directory of backups, it restores the newest state, or the one at --to. The \
                 directory may have the files of several servers. If a file that it needs is \
@@ -253,7 +252,6 @@ package struct SnapshotCommands: AsyncParsableCommand {
                   roost snapshot restore monday.snap --dry-run
                   roost snapshot restore monday.snap --address http://10.0.0.2:8500
                   roost snapshot restore monday.snap --data-dir /var/lib/roost --name n1
-                  roost snapshot restore a.snap --data-dir d --first-index "$(date +%s%6N)"
                   roost snapshot restore /backup/roost --data-dir /var/lib/roost
                   roost snapshot restore /backup/roost --to 2026-11-25T12:00:00Z
                 """
@@ -267,7 +265,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
         var scratch: String?
         @Option(help: "Data directory to create.") var dataDir: String?
         @Option(help: "With --data-dir: name of the new node; default: n1.") var name: String?
-        @Option(index: "With --data-dir: lowest index of new writes.") var firstIndex: UInt64?
+        @Option(index: "With --data-dir: begin at an even higher index.") var firstIndex: UInt64?
         @OptionGroup var consent: RestoreConsent
         @Flag(help: "Also bring back the tokens that were deleted since.") var reviveTokens = false
         @OptionGroup var options: ClientOptions

@@ -35,7 +35,7 @@ extension ServerConfiguration {
             + "existing cluster. If all servers have lost their data, restore it "
             + "(operate/Recovery.md): stop one server, empty its data directory, and as its user "
             + "run: roost snapshot restore \(quoted(backups)) --data-dir \(quoted(dataDirectory)) "
-            + "--name \(quoted(name)) --first-index \"$(date +%s%6N)\". To start empty instead, "
+            + "--name \(quoted(name)). To start empty instead, "
             + "move the files out of that directory of backups on all servers, and restart them"
     }
 
