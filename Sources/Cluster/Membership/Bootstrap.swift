@@ -88,7 +88,7 @@ package struct Bootstrap: Sendable {
         for address in settings.otherAddresses + self.stored.claimants {
             inquiries.add(address, isGiven: true)
         }
-        for voter in stored.founding?.voters ?? [] { learn(voter.address) }
+        for voter in stored.commitment?.voters ?? [] { learn(voter.address) }
     }
 
     var own: MemberEntry {
@@ -106,7 +106,7 @@ package struct Bootstrap: Sendable {
         introduction.list = settings.listText
         introduction.level = settings.level
         introduction.firstIndex = settings.firstIndex
-        introduction.founding = durable?.founding ?? proposal
+        introduction.founding = durable?.commitment ?? proposal
         introduction.others = views.map(\.server)
         return introduction
     }
@@ -121,7 +121,7 @@ package struct Bootstrap: Sendable {
     /// Whether the node has no other server to ask, and wants none.
     package var isSolitary: Bool {
         settings.foundsAlone && settings.seeds.isEmpty && stored.claimants.isEmpty
-            && olderClaimant == nil && settings.foundingObstacle == nil
+            && stored.pledge == nil && olderClaimant == nil && settings.foundingObstacle == nil
     }
 
     // MARK: Events
@@ -207,7 +207,7 @@ package struct Bootstrap: Sendable {
             stored.hasJoined = true
             stored.clusterID = grant.details?.clusterID
             stored.members = grant.members.filter { $0.node != grant.node }
-            stored.claimants = []
+            (stored.claimants, stored.pledge) = ([], nil)
             // An older leader's list may lack this node, and has no directory IDs.
             var own = self.own
             own.node = grant.node
@@ -235,7 +235,7 @@ package struct Bootstrap: Sendable {
         random: inout some RandomNumberGenerator
     ) -> [Action] {
         guard !isFinished else { return [] }
-        let told = stored.founding ?? proposal
+        let told = stored.commitment ?? proposal
         var actions = decide(now: now, random: &random).map { [$0] } ?? []
         switch actions.first {
         case .wait(let text):
@@ -248,10 +248,10 @@ package struct Bootstrap: Sendable {
         durable = stored
         guard !isFinished else { return actions }
         invariant(
-            proposal == nil || stored.founding == nil,
+            proposal == nil || stored.commitment == nil,
             "a node that has promised proposes nothing"
         )
-        if told != stored.founding ?? proposal { inquiries.hurry() }
+        if told != stored.commitment ?? proposal { inquiries.hurry() }
         let introduction = self.introduction
         for address in inquiries.takeDue(now: now) {
             actions.append(.inquire(address, introduction, greeting: olderGreeting(at: address)))
@@ -267,7 +267,8 @@ package struct Bootstrap: Sendable {
         if let promise = stored.founding {
             if let action = keep(promise, now: now) { return action }
         }
-        let members = self.members
+        let found = joinable
+        let members = found.map(\.address) + olderMembers
         let hasMember = !members.isEmpty
         if hasMember { memberMetAt = now } else { hasFoundLeader = false }
         for view in views {
@@ -279,6 +280,7 @@ package struct Bootstrap: Sendable {
         if let founding = foundingWithOlderVoters { return begin(founding) }
         if hasMember || joining.asked != nil {
             proposal = nil
+            pledge(toOneOf: found)
             return join(members, now: now)
         }
         if let obstacle = obstacle(now: now) {
@@ -289,15 +291,14 @@ package struct Bootstrap: Sendable {
         return negotiate(now: now, random: &random)
     }
 
-    /// Addresses of members whose cluster this node may join. One wrong address in a list must not
-    /// lead the node into another cluster.
-    private var members: [String] {
-        let found = views.filter { view in
+    /// The members whose cluster this node may join. One wrong address in a list must not lead the
+    /// node into another cluster.
+    private var joinable: [SeedInquiries.View] {
+        views.filter { view in
             view.introduction.foundingID != nil
                 && (settings.listed.count <= 1 || greeters.contains(view.server.address)
                     || view.introduction.list == settings.listText || isListed(view))
         }
-        return found.map(\.address) + olderMembers
     }
 
     /// Matches by name, since a server being added has a longer list than the existing members.
@@ -345,6 +346,7 @@ package struct Bootstrap: Sendable {
                     + "restart this one"
             )
         }
+        if let pledgeObstacle { return .wait(pledgeObstacle) }
         if let memberMetAt, now < memberMetAt + MembershipLimits.memberMetMilliseconds {
             return .wait("the cluster that was found does not respond")
         }

@@ -2,13 +2,12 @@ import LogCommands
 package import PeerProtocol
 import Raft
 
-/// A node that a restore or an import has given a cluster of its own, and whose settings
-/// name other servers. It asks them before it serves, or nodes that were each given the data would
-/// serve as separate clusters.
+/// A node that a restore or an import has given a cluster of its own, and whose settings name other
+/// servers.
 ///
-/// With a list of voters it serves when all others have responded as new nodes, which then join it.
-/// With seeds it needs no response, since the others may be started only after it. Of several such
-/// nodes, the one with the newest data serves.
+/// It serves once it has a majority of those servers: itself, and new nodes that have pledged to
+/// join it. A node pledges to one server at a time, so of several servers that were given the data
+/// at most one serves, even if they never meet.
 package struct FirstMember: Sendable {
     package enum Decision: Equatable, Sendable {
         case serve
@@ -19,27 +18,22 @@ package struct FirstMember: Sendable {
     private let settings: MembershipSettings
     /// This node's introduction. It names the cluster, so that new nodes join instead of founding
     /// one.
-    package private(set) var introduction: Introduction
+    package let introduction: Introduction
+    /// The addresses to ask in each round.
+    package private(set) var addresses: [String]
     private var listensUntil: Int64
-    /// The address of another server that has brought data, and serves instead of this node. The
-    /// caller saves it in `StoredMembership.claimants`, so that this node still does not serve if
-    /// it restarts while that server is down.
-    package private(set) var preferredServer: String?
+    /// The nodes that have pledged to join, by name, and how many servers each of them expects.
+    private var pledged: [String: Int] = [:]
 
-    /// The first index that a node announces once it no longer offers its data. That of any node
-    /// which still does is higher.
-    private static let firstIndexWithoutOffer: UInt64 = 1
-
-    /// - Parameter lastIndex: the last index of the data that the node has brought.
     package init(
         _ settings: MembershipSettings,
         foundingID: [UInt8],
         directoryID: [UInt8],
-        lastIndex: UInt64,
         now: Int64
     ) {
         listensUntil = now + settings.listenMilliseconds
         self.settings = settings
+        addresses = settings.otherAddresses
         let own = MemberEntry(
             node: NodeID(1),
             name: settings.name,
@@ -50,94 +44,112 @@ package struct FirstMember: Sendable {
         introduction.foundingID = foundingID
         introduction.list = settings.listText
         introduction.stage = .waits
-        introduction.firstIndex = min(max(lastIndex, 1), Founding.firstIndexMax - 1) + 1
         self.introduction = introduction
     }
 
-    /// Stops offering this node's data, so that the server at `address` serves its own.
-    package mutating func withdrawOffer(inFavourOf address: String) {
-        preferredServer = address
-        introduction.firstIndex = Self.firstIndexWithoutOffer
+    /// Adds a server that an operator has named.
+    package mutating func add(seed address: String) {
+        if !addresses.contains(address) { addresses.append(address) }
     }
 
-    /// The addresses to ask in each round.
-    package var addresses: [String] { settings.otherAddresses }
-
-    private var others: [MembershipSettings.Listed] {
-        settings.listed.filter { $0.name != settings.name }
+    /// Responds to another server's introduction. The settings need not name that server.
+    package mutating func respond(to other: Introduction) -> Introduction {
+        notePledge(of: other)
+        return introduction
     }
 
     /// - Parameter responses: the results of one round, in which all `addresses` were asked.
     package mutating func decide(_ responses: [InquiryResponse], now: Int64) -> Decision {
-        guard others.isEmpty else { return decideAmongListed(responses) }
-        let preceding = responses.filter(hasPrecedence)
-        if preferredServer == nil, let first = preceding.first(where: Self.hasBroughtData) {
-            withdrawOffer(inFavourOf: first.address)
+        var found: [Introduction] = []
+        for case .introduction(let other) in responses.map(\.body) {
+            notePledge(of: other)
+            found.append(other)
         }
-        if let preferredServer {
-            return .wait(Self.withdrawalMessage(of: settings.name, inFavourOf: preferredServer))
-        }
-        // That server may be left over from the cluster from which this node was recovered.
-        if let member = preceding.first {
-            listensUntil = now + MembershipLimits.deadMilliseconds
-            return .wait(
-                "\(member.address) is in another cluster, and only one server may bring data. "
-                    + "\(settings.name) serves its own once that cluster's servers are stopped, "
-                    + "emptied, or taken out of the settings. To join that cluster instead, move "
-                    + "the data directory of \(settings.name) away"
-            )
-        }
-        if let sign = responses.lazy.compactMap(\.signOfCluster).first { return .wait(sign) }
-        // A server that still offers its data may be about to serve, which briefly closes its port.
-        for case .introduction(let other) in responses.map(\.body)
-        where other.foundingID != nil && other.firstIndex > Self.firstIndexWithoutOffer
-            && other.server != introduction.server
-        {
-            listensUntil = max(listensUntil, now + MembershipLimits.decisionMilliseconds)
-        }
+        let obstacle =
+            settings.isListedByName && !listedOthers.isEmpty
+            ? obstacle(inEnsemble: found) : obstacle(in: responses, now: now)
+        if let obstacle { return obstacle }
+        guard pledged.count + 1 > serverCount / 2 else { return .wait(lackOfMajority(responses)) }
         return now >= listensUntil ? .serve : .wait("looking for another cluster")
     }
 
-    /// The message for the operator of a node that has withdrawn its offer.
-    static func withdrawalMessage(of name: String, inFavourOf address: String) -> String {
-        "\(name) has given way to \(address), since only one server may bring data; not serving. "
-            + "To join that one, stop \(name), move its data directory away, and start it. To "
-            + "serve the data of \(name) instead, stop both, delete the file \"members\" in its "
-            + "data directory, and start it"
+    // MARK: The majority
+
+    private var listedOthers: [MembershipSettings.Listed] {
+        settings.listed.filter { $0.name != settings.name }
     }
 
-    private static func hasBroughtData(_ response: InquiryResponse) -> Bool {
-        guard case .introduction(let other) = response.body else { return false }
-        return other.stage != .established
+    /// How many servers the cluster is to have. Settings that only say where to join count with
+    /// their addresses, unless another server knows better.
+    private var serverCount: Int {
+        if !settings.listed.isEmpty { return settings.listed.count }
+        if settings.expected > 0 { return settings.expected }
+        guard !settings.seeds.isEmpty else { return max(2, pledged.values.max() ?? 0) }
+        let named = Set(settings.seeds + [settings.address]).count
+        return max(named, pledged.values.max() ?? 0)
     }
 
-    /// Whether the other server's cluster goes before this one's. The IDs are not compared, since
-    /// that server may run on a copy of this directory.
-    private func hasPrecedence(_ response: InquiryResponse) -> Bool {
-        guard case .introduction(let other) = response.body else {
-            return response.body == .olderMember
+    private mutating func notePledge(of other: Introduction) {
+        let name = other.server.name
+        guard let pledge = other.pledge, pledge.id == introduction.foundingID,
+            pledge.proposerEntry?.isSame(as: introduction.server) == true, name != settings.name,
+            settings.listed.isEmpty || listedOthers.contains(where: { $0.name == name }),
+            pledged.count < MembershipLimits.peersMax
+        else { return }
+        pledged[name] = other.expected
+    }
+
+    private func lackOfMajority(_ responses: [InquiryResponse]) -> String {
+        let failures = responses.compactMap { response in
+            response.failure.map { "\(response.address): \($0)" }
         }
-        guard other.foundingID != nil else { return false }
-        guard other.stage == .waits else { return true }
-        guard other.firstIndex == introduction.firstIndex else {
-            return other.firstIndex > introduction.firstIndex
-        }
-        return other.server.precedes(introduction.server)
+        let text =
+            "\(settings.name) has the data, and serves once \(serverCount / 2 + 1) of "
+            + "\(serverCount) servers are ready for it; found \(pledged.count + 1). Start the "
+            + "others with empty data directories, and read their logs if they run. For a single "
+            + "server, take the others out of the settings, or set --bootstrap-expect 1"
+        return ([text] + failures.sorted()).joined(separator: "; ")
     }
 
-    private func decideAmongListed(_ responses: [InquiryResponse]) -> Decision {
-        var found: [Introduction] = []
-        for case .introduction(let other) in responses.map(\.body)
-        where others.contains(where: { $0.name == other.server.name }) {
-            guard other.foundingID == nil || other.foundingID == introduction.foundingID else {
-                return .fail(
-                    "\(settings.name) and \(other.server.name) each have a cluster of their own; "
-                        + "only one node may bring data: to keep that of \(settings.name), stop "
-                        + "\(other.server.name), move its Roost data directory away, and start "
-                        + "both again"
+    // MARK: Other data
+
+    private mutating func obstacle(in responses: [InquiryResponse], now: Int64) -> Decision? {
+        for response in responses {
+            switch response.body {
+            case .introduction(let other)
+            where other.foundingID == nil || other.server == introduction.server:
+                continue
+            case .introduction(let other) where other.stage == .waits:
+                // It may be about to serve, which briefly closes its port.
+                listensUntil = now + MembershipLimits.decisionMilliseconds
+                return .wait(conflict(with: other))
+            case .introduction, .olderMember:
+                // It may be left over from the cluster from which this node was recovered.
+                listensUntil = now + MembershipLimits.deadMilliseconds
+                return .wait(
+                    "\(response.address) is in another cluster, and only one server may bring "
+                        + "data. \(settings.name) serves its own once that cluster's servers are "
+                        + "stopped, emptied, or taken out of the settings. To join that cluster "
+                        + "instead, move the data directory of \(settings.name) away"
                 )
+            case .notReady, .olderVoter, .untrusted, .failed: continue
             }
-            found.append(other)
+        }
+        return responses.lazy.compactMap(\.signOfCluster).first.map { .wait($0) }
+    }
+
+    private func conflict(with other: Introduction) -> String {
+        "\(settings.name) and \(other.server.name) each have a cluster of their own, and only one "
+            + "server may bring data. To keep that of \(settings.name), stop \(other.server.name), "
+            + "move its Roost data directory away, and start whichever is down"
+    }
+
+    /// All servers of a zoo.cfg must respond, since any of them may have ZooKeeper's last writes.
+    private func obstacle(inEnsemble responding: [Introduction]) -> Decision? {
+        let others = listedOthers
+        let found = responding.filter { other in others.contains { $0.name == other.server.name } }
+        if let rival = found.first(where: { $0.foundingID != nil }) {
+            return .fail(conflict(with: rival))
         }
         let names = found.map(\.server.name)
         let missing = others.filter { !names.contains($0.name) }.map(\.text)
@@ -150,13 +162,11 @@ package struct FirstMember: Sendable {
     }
 
     /// Fails if another server has a newer zxid: an imported follower may lack acknowledged writes.
-    private func compareZxids(with found: [Introduction]) -> Decision {
+    private func compareZxids(with found: [Introduction]) -> Decision? {
         guard let imported = settings.importedZxid,
-            let newest = found.filter({ $0.foundingID == nil }).max(by: {
-                $0.firstIndex < $1.firstIndex
-            }),
+            let newest = found.max(by: { $0.firstIndex < $1.firstIndex }),
             newest.firstIndex > settings.firstIndex, newest.firstIndex - 1 > imported
-        else { return .serve }
+        else { return nil }
         let (name, last) = (newest.server.name, String(newest.firstIndex - 1, radix: 16))
         return .fail(
             """

@@ -263,7 +263,16 @@ extension Roster {
         if let datacenter = request.details?.datacenter, !settings.isOwn(datacenter: datacenter) {
             return PeerRefusal(.failed, settings.otherDatacenter(of: request.name, datacenter))
         }
-        return exclusion.map { PeerRefusal(.notReady, $0) }
+        let isNew = member(withDirectory: request.directoryID) == nil
+        return (exclusion ?? (isNew ? obstacleToGrowth : nil)).map { PeerRefusal(.notReady, $0) }
+    }
+
+    /// Why this single server takes no second member; nil if it does.
+    var obstacleToGrowth: String? {
+        guard settings.staysSingle, peers.isEmpty else { return nil }
+        return "\(own.name) admits no member while its settings name no other server: if it lost "
+            + "its data, it would found a second cluster. Restart \(own.name) with --join and the "
+            + "address of a new server, or give all servers the same --cluster"
     }
 
     /// Why the leader refuses the request even if the name is free.

@@ -7,8 +7,9 @@
 // Map: `Bootstrap` runs while a node has no log: it founds a cluster or joins one. `SeedInquiries`
 // has what the other servers told it, `VoterChoice` picks the first voters from that, and
 // `Negotiation` agrees on them; `Legacy/` does so with versions before level 3. `FirstMember` is a
-// node that brings its data to new ones. `Roster` runs on a member: `Handshake` checks greetings,
-// `Upkeep` looks for members and keeps their records current, and `Peer` has the addresses of one.
+// node that brings its data to new ones, and `Pledging` is their part in that. `Roster` runs on a
+// member: `Handshake` checks greetings, `Upkeep` looks for members and keeps their records current,
+// and `Peer` has the addresses of one.
 // `OtherClusters` watches the configured addresses. `StoredMembership` outlives the process. In
 // `Leader/`, the `LeaderDriver` runs a `Procedure` for each request and for each step of
 // `Autopilot`, which follows a `VotePlan` and the `MemberPolicy`. `StopWait` holds a stop.

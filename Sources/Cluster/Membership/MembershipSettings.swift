@@ -41,6 +41,9 @@ package struct MembershipSettings: Sendable {
     package var seeds: [String] = []
     /// How many servers found a new cluster. With 0, the node adopts another server's number.
     package var expected = 1
+    /// Whether the node founds a cluster alone on a network, although no setting demands that. If
+    /// it lost its directory it would do so again, so it must not become one of several.
+    package var staysSingle = false
     /// Whether a refusal to join is final. Otherwise the node goes on asking.
     package var givesUp = false
     /// The highest level at which a new cluster may begin.

@@ -10,6 +10,7 @@ extension Bootstrap {
         precondition(stored.founding == nil, "a node keeps one promise at a time")
         invariant(joining.asked == nil, "a node that asks to join founds no cluster")
         invariant(stored.claimants.isEmpty, "a node that a cluster claims founds no other")
+        invariant(stored.pledge == nil, "a node that has pledged founds no cluster")
         if let obstacle = settings.foundingObstacle {
             // The cluster may still exist, so the reason also says why no member was found.
             return .wait(([obstacle] + inquiries.failures + unusable).joined(separator: "; "))
@@ -73,7 +74,7 @@ extension Bootstrap {
         stored.wasFoundedAlone = founding.voters.count == 1
         // Below level 3 the state has no ID; the leader records one after the rise.
         stored.clusterID = founding.level >= .three ? founding.id : nil
-        stored.claimants = []
+        (stored.claimants, stored.pledge) = ([], nil)
         return .found(founding)
     }
 

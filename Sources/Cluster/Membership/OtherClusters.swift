@@ -9,19 +9,9 @@ extension Roster {
     /// Those of `foreignAddresses` of which nothing is known but that the TLS handshake fails.
     package var untrustedAddresses: [String] { Set(upkeep.untrusted.values.joined()).sorted() }
 
-    /// Whether a restore or an import has made this cluster, and no other server has joined it.
-    private var hasBroughtData: Bool {
-        kept.founding == nil && !kept.hasJoined && peers.isEmpty && removed.isEmpty
-    }
-
-    var stage: Introduction.Stage {
-        if exclusion != nil, peers.isEmpty { return .waits }
-        return hasBroughtData ? .servesAlone : .established
-    }
-
     /// Asks the configured addresses that are not known to be a member's.
     mutating func surveyIfDue(now: Int64) {
-        guard now >= upkeep.surveyDue || hasBroughtData else { return }
+        guard now >= upkeep.surveyDue else { return }
         upkeep.surveyDue = now + MembershipLimits.surveyMilliseconds
         let known = [own.address] + connectedPeers.map(\.entry.address)
         for address in settings.otherAddresses {
@@ -39,11 +29,16 @@ extension Roster {
         for response in responses {
             guard case .introduction(let other) = response.body, isForeign(other) else { continue }
             found.append(response.address)
-            // Two such servers each began to serve while they could not reach each other.
-            let isRival = stage == other.stage && (stage == .servesAlone || isCopy(other))
-            if isRival, other.server.precedes(own) {
+            // Both began to serve while they could not reach each other.
+            if isCopy(other), other.stage == .established, other.server.precedes(own) {
                 kept.claimants = [response.address]
-                exclude(FirstMember.withdrawalMessage(of: own.name, inFavourOf: response.address))
+                exclude(
+                    "\(response.address) runs on a copy of this node's data directory, and only "
+                        + "one server may bring data; not serving. To join that one, stop "
+                        + "\(own.name), move its data directory away, and start it. To serve the "
+                        + "data of \(own.name) instead, stop both, delete the file \"members\" in "
+                        + "its data directory, and start it"
+                )
             }
         }
         let untrusted = responses.filter(\.isUntrusted).map(\.address)

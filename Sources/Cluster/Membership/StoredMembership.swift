@@ -4,7 +4,7 @@ package import PeerProtocol
 /// What a node keeps about its cluster beside the log.
 ///
 ///     | "ROOSTMB1" | directory ID 16 | flags 1: bit 0 is decided, 1 has a log, 2 has joined,
-///     |                                         3 was founded alone
+///     |                                         3 was founded alone, 4 the founding is a pledge
 ///     | founding: 0, or 1 and a `Founding` | cluster ID: length varint, bytes
 ///     | count varint, `MemberEntry` * count
 ///     | count varint, (claimant: length varint, UTF-8) * count | XXH64 of all before it 8 |
@@ -12,6 +12,8 @@ package struct StoredMembership: Equatable, Sendable {
     package var directoryID: [UInt8]
     /// The founding that this node has promised to take part in, or took part in.
     package var founding: Founding?
+    /// The cluster of a restore or an import that this node is to join; nil with a `founding`.
+    package var pledge: Founding?
     /// The founding is final: its cluster may have begun.
     package var isDecided = false
     /// The log was created; without it the node must not start again.
@@ -34,17 +36,19 @@ package struct StoredMembership: Equatable, Sendable {
         self.directoryID = directoryID
     }
 
+    /// The cluster to which this node has bound itself, in either way.
+    var commitment: Founding? { founding ?? pledge }
+
     package var encoded: [UInt8] {
         var writer = ByteWriter(reserving: 512)
         writer.append(Self.magic)
         writer.append(directoryID)
         var flags: UInt8 = 0
-        for (bit, isSet) in [isDecided, hasLog, hasJoined, wasFoundedAlone].enumerated() where isSet
-        {
-            flags |= 1 << bit
-        }
+        let isPledge = founding == nil && pledge != nil
+        let bits = [isDecided, hasLog, hasJoined, wasFoundedAlone, isPledge]
+        for (bit, isSet) in bits.enumerated() where isSet { flags |= 1 << bit }
         writer.integer(flags)
-        Founding.write(founding, to: &writer)
+        Founding.write(commitment, to: &writer)
         writer.varBytes(clusterID ?? [])
         MemberEntry.write(members, to: &writer)
         writer.varint(UInt64(claimants.count))
@@ -63,7 +67,8 @@ package struct StoredMembership: Equatable, Sendable {
             let flags: UInt8 = try reader.integer()
             (isDecided, hasLog) = (flags & 1 != 0, flags & 2 != 0)
             (hasJoined, wasFoundedAlone) = (flags & 4 != 0, flags & 8 != 0)
-            founding = try Founding.read(&reader)
+            let commitment = try Founding.read(&reader)
+            if flags & 16 == 0 { founding = commitment } else { pledge = commitment }
             clusterID = try reader.optionalID()
             members = try MemberEntry.read(&reader)
             for _ in 0..<(try reader.varint()) { claimants.append(try reader.text()) }

@@ -59,7 +59,6 @@ extension Roster {
     package var introduction: Introduction {
         var introduction = Introduction(server: own, datacenter: settings.datacenter)
         introduction.foundingID = foundingID
-        introduction.stage = stage
         introduction.founding = kept.founding
         introduction.list = settings.listText
         introduction.others = connectedPeers.map(\.entry)
@@ -96,6 +95,7 @@ extension Roster {
     package mutating func respond(to other: Introduction) -> Introduction {
         takeHints(of: other)
         noteApplicant(other)
+        if other.foundingID == nil, let obstacleToGrowth { warn(obstacleToGrowth) }
         return introduction
     }
 
@@ -135,7 +135,7 @@ extension Roster {
                 return settings.otherDatacenter(of: other.server.name, other.datacenter)
             }
             if other.foundingID == nil, other.list.isEmpty || other.list == settings.listText {
-                return nil
+                return obstacleToGrowth
             }
             guard other.foundingID != foundingID else { return nil }
             return "\(other.server.name) is in another cluster; start it with --join and an empty "

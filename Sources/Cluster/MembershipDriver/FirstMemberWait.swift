@@ -24,35 +24,25 @@ extension ClusterBootstrap: ClusterWait {}
 /// Runs `FirstMember`: listens on the peer port, and asks the other voters.
 package final class FirstMemberWait: ClusterWait {
     private let member: Mutex<FirstMember>
-    private let file: MembershipFile
-    private let stored: StoredMembership
     private let settings: ClusterSettings
     private let security: PeerSecurity
     private let logger: Logger
     private let reason = Mutex("starting")
 
-    /// - Parameter lastIndex: the last index of the data that the node has brought.
     package init(
-        in directory: DataDirectory,
         log: WriteAheadLog,
-        lastIndex: UInt64,
         settings: ClusterSettings,
         security: PeerSecurity,
         logger: Logger
-    ) throws(ClusterError) {
-        file = MembershipFile(in: directory)
-        do {
-            stored = try NewNode(in: directory, logger: logger).complete(log, isToldToJoin: false)
-        } catch { throw .storage(error) }
-        var member = FirstMember(
-            settings.membership,
-            foundingID: log.identity.clusterID,
-            directoryID: log.bootstrapRecord.directoryID,
-            lastIndex: lastIndex,
-            now: bootMilliseconds()
+    ) {
+        member = Mutex(
+            FirstMember(
+                settings.membership,
+                foundingID: log.identity.clusterID,
+                directoryID: log.bootstrapRecord.directoryID,
+                now: bootMilliseconds()
+            )
         )
-        if let claimant = stored.claimants.first { member.withdrawOffer(inFavourOf: claimant) }
-        self.member = Mutex(member)
         self.settings = settings
         self.security = security
         self.logger = logger
@@ -67,7 +57,12 @@ package final class FirstMemberWait: ClusterWait {
     package var hasFoundLeader: Bool { false }
 
     package func invite(_ address: String) async -> AdminResponse {
-        .failure(.failed(progress.reason))
+        let responses = await PeerLinks.inquire(address, introduction, security)
+        let errors = responses.map { response -> String? in
+            if case .introduction = response.body { nil } else { "no new server responds" }
+        }
+        if errors.contains(nil) { member.withLock { $0.add(seed: address) } }
+        return .invitation(of: address, errors: errors)
     }
 
     /// Returns when the node may serve.
@@ -101,12 +96,10 @@ package final class FirstMemberWait: ClusterWait {
         case .fail(let text): throw .joinRefused(reason: text)
         case .wait(let text):
             if text != progress.reason {
-                try storePreferredServer()
                 logger.notice("waiting for the other voters", metadata: ["reason": "\(text)"])
             }
             reason.withLock { $0 = text }
-            let hasWithdrawn = member.withLock { $0.preferredServer != nil }
-            if responses.contains(where: \.isUntrusted) || hasWithdrawn {
+            if responses.contains(where: \.isUntrusted) {
                 // Back off, since this needs an operator. The caller's sleep detects cancellation.
                 try? await Task.sleep(for: .milliseconds(MembershipLimits.untrustedMilliseconds))
             }
@@ -114,17 +107,11 @@ package final class FirstMemberWait: ClusterWait {
         }
     }
 
-    private func storePreferredServer() throws(ClusterError) {
-        guard let preferred = member.withLock({ $0.preferredServer }) else { return }
-        var claimed = stored
-        claimed.claimants = [preferred]
-        do { try file.update(to: claimed) } catch { throw .storage(error) }
-    }
-
     private func handle(_ delivery: PeerDelivery) {
         let refusal = PeerRefusal(.notReady, progress.reason)
         switch delivery {
-        case .introduction(_, let respond): respond(introduction)
+        case .introduction(let other, let respond):
+            respond(member.withLock { $0.respond(to: other) })
         case .greeting(_, let respond): respond(.failure(refusal))
         case .join(_, let respond): respond(.failure(refusal))
         case .operate(_, let respond): respond(.failure(.failed("node is starting; retry")))

@@ -134,19 +134,17 @@ package struct Introduction: Hashable, Sendable {
     /// The highest level, and the lowest first index, at which the server would found a cluster.
     package var level = ClusterLevel.oldest
     package var firstIndex: UInt64 = 1
-    /// The founding that the server proposes, has promised, or took part in.
+    /// The founding that the server proposes, has promised, or took part in. One whose only voter
+    /// is another server is the cluster that this server has pledged to join.
     package var founding: Founding?
     /// The other servers that this server is in touch with.
     package var others: [MemberEntry] = []
 
-    /// The startup stage of a server whose cluster came from a restore or an import.
+    /// The startup stage of a server that has a cluster.
     package enum Stage: Int, Sendable {
-        /// The cluster has had other members, or began in another way.
-        case established
-        case servesAlone
-        /// The server does not serve. `firstIndex` follows the last entry of its data, or is 1 if
-        /// it has given way to another server.
-        case waits
+        case established = 0
+        /// A restore or an import has made the cluster, which does not serve yet.
+        case waits = 2
     }
 
     /// The stage shares its field with `expected`, so it has a meaning only with a `foundingID`.

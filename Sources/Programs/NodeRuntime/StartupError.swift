@@ -41,8 +41,8 @@ package enum StartupError: Error, CustomStringConvertible {
             "\(directory) belongs to node \(owner), not \(name), which is another member; check "
                 + "--name and --data-dir. If that name is free by now, start once as \(owner) first"
         case .clusterOfOne(let directory):
-            "\(directory) belongs to a single-node cluster; start this node without --cluster and "
-                + "the others with --join, or keep a copy and start all with empty data directories"
+            "\(directory) belongs to a single-node cluster; an observer brings no data. Import or "
+                + "restore on a participant, and start this node with an empty data directory"
         case .join(let text): text
         case .listen(let what, let address, let port, let reason):
             "failed to listen on \(address):\(port) for \(what): \(reason)"

@@ -126,10 +126,8 @@ struct EngineOpening {
     /// Waits until a node that brings its data into a new cluster may serve.
     private func awaitVoters(_ storage: Storage) async throws {
         try storage.check(configuration)
-        let wait = try FirstMemberWait(
-            in: storage.directory,
+        let wait = FirstMemberWait(
             log: storage.log,
-            lastIndex: storage.lastIndex,
             settings: configuration.clusterSettings(name: configuration.name),
             security: security.peers,
             logger: logger
@@ -147,8 +145,12 @@ struct EngineOpening {
 
 extension EngineParts {
     fileprivate func warnOfIgnored(_ configuration: ServerConfiguration, awaitsOthers: Bool) {
+        let names = cluster.members.all.map(\.name)
+        if let warning = configuration.foundingWarning(among: names) {
+            logger.warning("\(warning)")
+        }
         let ignored = configuration.ignoredByMember(
-            among: cluster.members.all.map(\.name),
+            among: names,
             awaitsOthers: awaitsOthers,
             // A compacted log does not tell where it began.
             beginning: storage.log.manifests.isEmpty ? storage.log.beginning.rawValue : nil
@@ -160,17 +162,15 @@ extension EngineParts {
 }
 
 extension Storage {
-    /// Whether the cluster has never had another member, though the settings list several.
-    private func awaitsVoters(of configuration: ServerConfiguration) -> Bool {
-        configuration.cluster.count > 1 && hasBeenAlone
-    }
-
     /// Whether the servers that the settings name may have been given the same data: by a restore,
     /// an import, or a copy of the directory.
     fileprivate func asksOthersFirst(_ configuration: ServerConfiguration) throws -> Bool {
-        if awaitsVoters(of: configuration) { return true }
-        guard !configuration.seeds.isEmpty, hasBeenAlone else { return false }
-        guard log.identity.name == configuration.name else { return true }
+        guard configuration.isOneOfSeveral || !configuration.seeds.isEmpty, hasBeenAlone else {
+            return false
+        }
+        guard configuration.cluster.count <= 1, log.identity.name == configuration.name else {
+            return true
+        }
         let founders = try MembershipFile(in: directory).read()?.founding?.voters ?? []
         return !founders.contains { $0.name == configuration.name }
     }
@@ -242,9 +242,6 @@ extension Storage {
             if try knowsOtherMember(named: name) {
                 throw StartupError.nameTaken(directory: path, owner: owner, name: name)
             }
-        }
-        guard !awaitsVoters(of: configuration) || configuration.settings.bool(.clusterByName) else {
-            throw StartupError.clusterOfOne(directory: directory.path)
         }
         // An observer's `cluster` is empty. Refuse it too, or it would serve its own import alone.
         if configuration.zooCfg != nil, configuration.cluster.isEmpty, configuration.isOneOfSeveral,

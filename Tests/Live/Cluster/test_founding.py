@@ -9,14 +9,15 @@ import pytest
 import requests
 
 from harness.certificates import Authority, arguments
-from harness.cluster import Node, expecting, roost
+from harness.cluster import Cluster, Node, expecting, joining, listing, roost
+from harness.own_network import own_network
 from harness.servers import http_get
 from harness.common.cluster import put_anywhere
 from harness.waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
 
-GIVES_WAY = "only one server may bring data"
+ONLY_ONE = "only one server may bring data"
 
 
 @pytest.fixture
@@ -27,37 +28,109 @@ def source(cluster):
     return node
 
 
-@pytest.mark.parametrize("how", ["restored", "copied"])
-def test_of_servers_that_were_all_given_the_data_one_serves(plan, source, tmp_path, how):
-    file = tmp_path / "file.snap"
+def bring_data(source, nodes, how="restored"):
+    """Stops the source, and gives these servers its data."""
+    file = source.directory / "file.snap"
     assert roost(source, "snapshot", "save", file)[0] == 0 and source.stop() == 0
-    three = plan(flags=expecting)
-    for node in three.nodes:
+    for node in nodes:
         if how == "copied":
             shutil.copytree(source.data, node.data)
         else:
             subprocess.run([node.binary, "snapshot", "restore", file, "--data-dir", node.data, "--name", node.name],
                            check=True, capture_output=True, timeout=60)
-    for node in three.nodes:
-        node.spawn()
-    eventually(lambda: sum(GIVES_WAY in node.log() for node in three.nodes) == 2, 40, "two give way")
-    [kept] = [node for node in three.nodes if GIVES_WAY not in node.log()]
+
+
+def only_one_expects(node, nodes):
+    return ["--bootstrap-expect=3"] if node is nodes[1] else [f"--retry-join={nodes[1].peer}"]
+
+
+def joining_each_other(node, nodes):
+    return [f"--join={nodes[node is nodes[0]].peer}"]
+
+
+@pytest.mark.parametrize("flags", [listing, expecting, only_one_expects, joining_each_other])
+def test_a_restored_server_keeps_its_settings_and_serves_with_a_majority(plan, source, flags):
+    three = plan(flags=flags)
+    first, restored, third = three.nodes
+    bring_data(source, [restored])
+    restored.spawn()
+    restored.wait_for_log("has the data, and serves once")
+    assert not restored.is_ready()
+    assert first.start().index("kept") and third.start().index("kept")
+    three.wait_for_voters(*three.nodes)
+    assert "setting ignored" not in restored.log()
+
+
+@pytest.mark.parametrize("how", ["restored", "copied"])
+def test_of_two_servers_that_were_given_the_data_neither_serves(plan, source, how):
+    three = plan(flags=expecting)
+    kept = three.nodes[1]
     others = [node for node in three.nodes if node is not kept]
-    kept.wait_until_serving()
-    assert not any(node.is_ready() or node.index("kept") for node in others)
-    eventually(lambda: "lead to another cluster" in roost(kept, "status")[1])
-    eventually(lambda: foreign_servers(kept) == 2)
-    if how == "restored":
-        for node in three.nodes:
-            node.kill()
-        since = len(others[0].log())
-        others[0].spawn()
-        others[0].wait_for_log(GIVES_WAY, since)
-        kept.start()
-        for node in others:
-            node.wipe()
-            assert node.start().index("kept")
-        eventually(lambda: foreign_servers(kept) == 0)
+    bring_data(source, three.nodes[1:], how)
+    for node in three.nodes[1:]:
+        node.spawn()
+    for node in three.nodes[1:]:
+        node.wait_for_log(ONLY_ONE)
+        assert not node.is_ready()
+    for node in others:
+        node.discard()
+        shutil.rmtree(node.data, ignore_errors=True)
+    three.start(others)
+    assert all(node.index("kept") for node in others)
+    three.wait_for_voters(*three.nodes)
+
+
+def test_a_server_that_waited_for_restored_data_founds_no_empty_cluster(plan, source):
+    five = plan(5, flags=listing)
+    restored, second, *rest = five.nodes
+    bring_data(source, [restored])
+    for node in restored, second:
+        node.spawn()
+    restored.wait_for_log("found 2.")
+    second.kill()
+    restored.wipe()
+    for node in five.nodes:
+        node.spawn()
+    for node in rest:
+        node.wait_for_log("n2 waits for n1")
+    assert "cluster bootstrapped" not in five.log()
+
+
+class OnAllAddresses(Node):
+    def command(self):
+        return [word.replace("--bind=127.0.0.1", "--bind=0.0.0.0") for word in super().command()]
+
+
+def test_a_single_server_on_a_network_grows_once_its_settings_name_another(tmp_path):
+    with own_network():
+        two = Cluster(tmp_path, 2, ["--advertise=127.0.0.1"], kind=OnAllAddresses, flags=joining)
+        first, second = two.nodes
+        try:
+            put_anywhere([first.start()], "kept", b"x")
+            second.spawn()
+            for node in two.nodes:
+                node.wait_for_log("n1 admits no member")
+            plain = list(first.arguments)
+            first.stop()
+            first.arguments.append(f"--join={second.peer}")
+            first.start()
+            eventually(lambda: second.index("kept"), 30)
+            assert "if it lost its data; give it --join" not in first.log()
+            first.stop()
+            first.arguments = plain
+            first.spawn()
+            first.wait_for_log("if it lost its data; give it --join")
+        finally:
+            two.discard()
+
+
+def test_a_server_reports_another_cluster_at_an_address_of_its_settings(cluster, source):
+    [node] = cluster(1, flags=lambda *_: []).nodes
+    node.stop()
+    node.arguments = [f"--join={source.peer}"]
+    node.start()
+    eventually(lambda: "lead to another cluster" in roost(node, "status")[1])
+    eventually(lambda: foreign_servers(node) == 1)
 
 
 def foreign_servers(node):

@@ -136,7 +136,7 @@ def planted(authority, ports, *starts):
             plant_znodes(jute.Session(connection, timeout=600_000))
         for number, flags in enumerate(starts):
             server.stop()
-            with server.configure(ports, flags).start().local() as client:
+            with server.configure(ports, f"{flags} --bootstrap-expect=1").start().local() as client:
                 if number == 0:
                     server.session = plant_by_http(client)
                 if DENY in flags:

@@ -250,8 +250,7 @@ class Life:
                 self.site.wipe(name)
             (data := self.site.home / first / "var/lib/roost").mkdir(parents=True)
             self.site.roost("snapshot", "restore", "backup.snap", f"--data-dir={data}", f"--name={first}")
-            self.site.start(first)
-            self.site.start(*others)
+            self.site.start(first, *others)
         self.site.await_members()
 
     RESTORES = (restore, restore_as_new)

@@ -24,8 +24,8 @@ struct StateCommand: ParsableCommand {
               roost server --data-dir /var/lib/roost-before
 
             EXPORT
-              --write-directory creates the data directory of a new single-node cluster;
-              add nodes with --join and empty directories. Sessions are kept and expire
+              --write-directory creates the data directory of one server of a new cluster;
+              start the others with empty directories. Sessions are kept and expire
               unless their clients reconnect. --write-snapshot creates INDEX-TERM.mdb and
               its manifest.
 

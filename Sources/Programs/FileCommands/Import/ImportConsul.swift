@@ -12,8 +12,9 @@ struct ImportConsul: ParsableCommand {
             and locks, sessions, the catalog, and ACLs with their secrets. It lists what it leaves \
             out. Run it as the server's user.
 
-            Start the node with Consul's datacenter and ACL settings, and the others with --join. \
-            Give the servers the names of Consul's, so that the sessions made there go on.
+            Start all servers with Consul's datacenter and ACL settings, and with settings that \
+            name each other; the others need empty directories. Give the servers the names of \
+            Consul's, so that the sessions made there go on.
 
             EXAMPLES
               consul snapshot save move.snap

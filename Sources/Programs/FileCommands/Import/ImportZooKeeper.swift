@@ -15,7 +15,7 @@ struct ImportZooKeeper: ParsableCommand {
 
             Znodes keep their stats, access lists and sequence counters. Clients that reach Roost \
             in time keep their sessions and ephemeral znodes. Start the node with `roost server \
-            --data-dir DIR`, and the others with --join and empty directories. Or import into \
+            --data-dir DIR`, the others empty, and all with the same --cluster. Or import into \
             dataDir/roost, and start all with `roost server --zoo-cfg FILE`.
 
             EXAMPLES

@@ -234,11 +234,11 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 leaves the znodes as they are. At a terminal, the command shows what will be lost, \
                 and asks. To bring back only one folder or subtree, use `roost rewind --from`.
 
-                With --data-dir, it creates a new cluster of one server in an empty directory. Run \
-                it as the server's user. Start that server with `roost server --data-dir DIR`, and \
-                the others with --join and empty directories. Stop the old cluster before clients \
-                connect to the new one. Its indexes begin above the snapshot's and above the \
-                clock's microseconds, so that fencing numbers keep rising.
+                With --data-dir, it creates a new cluster in an empty directory. Stop the old \
+                cluster, and run it on one server, as that server's user. Then start all servers \
+                with their usual settings, the others with empty directories. The cluster serves \
+                once a majority runs. Its indexes begin above the snapshot's and above the clock's \
+                microseconds, so that fencing numbers keep rising.
 
                 From a directory of backups, it restores the newest state, or the one at --to. The \
                 directory may have the files of several servers. If a file that it needs is \

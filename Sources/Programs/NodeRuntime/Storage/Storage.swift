@@ -176,9 +176,6 @@ package struct Storage {
         return try body(StateView(reading.reader, tables: tables))
     }
 
-    /// The last index of the state, as clients see it.
-    package var lastIndex: UInt64 { machine.summary.clientIndex }
-
     /// The cluster's protection, as far as the state has applied the log.
     package var protection: Protection { machine.summary.protection }
 

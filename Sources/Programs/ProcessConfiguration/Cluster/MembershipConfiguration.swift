@@ -37,11 +37,26 @@ extension ServerConfiguration {
         settings.listID = Array(SHA256.hash(data: list).prefix(16))
         settings.seeds = seeds.map(\.text)
         settings.expected = search?.expected ?? (join == nil ? 1 : 0)
+        settings.staysSingle = staysSingle
         settings.givesUp = cluster.count > 1 || join != nil
         settings.level = isLevelHeld ? .oldest : .newest
         settings.firstIndex = firstIndex
         addZooKeeperZxids(to: &settings)
         return settings
+    }
+
+    /// Whether the node would found a cluster alone on a network, without being told to. Consul's
+    /// `bootstrap_expect = 1` and a zoo.cfg with one server line are how those products grow too.
+    private var staysSingle: Bool {
+        !HostText.isLoopback(bind) && !isOneOfSeveral && settings.number(.bootstrapExpect) != 1
+            && ensemble.servers.isEmpty
+    }
+
+    /// What a member among these must change, lest it found a second cluster; nil if nothing.
+    package func foundingWarning(among members: [String]) -> String? {
+        guard staysSingle, members.count > 1 else { return nil }
+        return "this member's settings name no other server, so it would found a second cluster if "
+            + "it lost its data; give it \(Setting.join.flag) with the address of another member"
     }
 
     /// Describes the given settings that an existing member ignores, because they apply only to a
@@ -57,7 +72,7 @@ extension ServerConfiguration {
     ) -> [String] {
         var ignored: [String] = []
         let unknown = cluster.map(\.name).filter { !members.contains($0) }
-        if !unknown.isEmpty, ensemble.servers.isEmpty, !settings.bool(.clusterByName) {
+        if !unknown.isEmpty, ensemble.servers.isEmpty, !settings.bool(.clusterByName), !awaitsOthers {
             ignored.append(
                 "\(Setting.cluster.flag) adds no members (\(unknown.joined(separator: ","))); "
                     + "start them with --join"
@@ -72,11 +87,12 @@ extension ServerConfiguration {
         let others = seeds.filter { $0 != ownAddress }
         if members.count == 1, !others.isEmpty, search?.expected != 1, !awaitsOthers {
             ignored.append(
-                "\((join == nil ? Setting.retryJoin : .join).flag) has no effect, this directory "
-                    + "has a cluster of its own, and clusters do not merge. Keep one server as it "
-                    + "is. On each other server, save the data that you need, stop it, move its "
-                    + "data directory away (here \(dataDirectory)), and start it with --join and "
-                    + "the address of the server that you keep"
+                "\((join == nil ? Setting.retryJoin : .join).flag) has no effect until this "
+                    + "directory is lost: it has a cluster of its own, and clusters do not merge. "
+                    + "Servers without data can join it. If several have data, keep one as it is. "
+                    + "On each other server, save the data that you need, stop it, move its data "
+                    + "directory away (here \(dataDirectory)), and start it with --join and the "
+                    + "address of the server that you keep"
             )
         }
         if firstIndex != 1, let beginning, beginning + 1 != firstIndex {

@@ -5,7 +5,6 @@ import json
 import os
 import re
 import subprocess
-import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -92,7 +91,7 @@ def start_with_old_key(fleet: Fleet) -> None:
 
 
 def restore_everywhere(fleet: Fleet) -> None:
-    """Afterwards the servers that do not serve get empty directories, as the manual says."""
+    """None serves, until all but one get empty directories."""
     fleet.writer.stop()
     file = fleet.machines[1].directory / "saved.snap"
     file.write_bytes(fleet.wait("snapshot", lambda: fleet.machines[1].request("GET", "/v1/snapshot")))
@@ -101,17 +100,17 @@ def restore_everywhere(fleet: Fleet) -> None:
         machine.wipe()
         subprocess.run([machine.binary, "snapshot", "restore", file, "--data-dir", machine.data,
                         "--name", machine.name], env=machine.environment, check=True)
-    restored = time.monotonic()
     for number, machine in fleet.machines.items():
         fleet.start(number)
         fleet.writer.add(machine)
-    fleet.wait_for_write("after the restore")
-    let_pass(5, because="the other servers get time to serve as clusters of their own")
-    for number in sorted(fleet.wanted - fleet.writer.last_keys(restored).keys()):
+    let_pass(5, because="the servers get time to serve as clusters of their own")
+    for number in OLD[1:]:
         fleet.stop(number)
         fleet.machines[number].wipe()
         fleet.start(number)
+    for number in OLD:
         fleet.wait_for_probe(number)
+    fleet.wait_for_write("after the restore")
 
 
 @dataclass(frozen=True)

@@ -35,6 +35,11 @@ final class Fleet {
     /// The cluster that acknowledges writes; nil before the first, and after a restore.
     var servingID: [UInt8]?
     var tracer: ((String) -> Void)?
+    /// When a volume is lost, beside what the operator does; nil if none is.
+    private var lossDue: Int64?
+
+    /// How long the servers are watched after the loss of a volume.
+    private static let aftermathMilliseconds: Int64 = 6_000
 
     static let tickMilliseconds: Int64 = 50
 
@@ -47,6 +52,9 @@ final class Fleet {
         violation = violation ?? Violation("at \(now) ms: \(text)", breaking: promise)
     }
 
+    /// Fails for lack of progress, unless a lost volume may be the reason.
+    func stall(_ text: String) { if lossDue == nil { fail(text) } }
+
     func trace(_ text: @autoclosure () -> String) { tracer?("\(now) ms  \(text())") }
 
     /// The leader of the newest term.
@@ -58,6 +66,8 @@ final class Fleet {
 
     func tick() {
         now += Self.tickMilliseconds
+        if now == lossDue { loseVolume() }
+        if lossDue != nil, now % 200 == 0 { writeEverywhere() }
         for server in servers { server.tick() }
         for _ in 0..<dice.number(2...4) {
             for server in servers { server.member?.exchange() }
@@ -67,7 +77,7 @@ final class Fleet {
     /// - Returns: whether the condition came to hold.
     @discardableResult
     func pass(_ milliseconds: Int64, until isDone: () -> Bool = { false }) -> Bool {
-        let end = now + milliseconds
+        let end = min(now + milliseconds, lossDue.map { $0 + Self.aftermathMilliseconds } ?? .max)
         while violation == nil, now < end {
             if isDone() { return true }
             tick()
@@ -77,7 +87,7 @@ final class Fleet {
 
     func wait(for what: String, until isDone: () -> Bool) {
         guard !pass(30_000, until: isDone) else { return }
-        fail("waited in vain for \(what): \(servers.map { "\($0.name) \($0.situation)" })")
+        stall("waited in vain for \(what): \(servers.map { "\($0.name) \($0.situation)" })")
     }
 
     func awaitAllReady() { wait(for: "all to be ready") { servers.allSatisfy(\.isReady) } }
@@ -92,6 +102,47 @@ final class Fleet {
         return response ?? .notLeader
     }
 
+    // MARK: Lost volumes
+
+    /// Has any one server lose its volume at any moment of a procedure, while clients write
+    /// everywhere. The cluster may be left without a quorum, but no second one may appear.
+    func losingVolume(during procedure: () -> Void) {
+        lossDue = now + Self.tickMilliseconds * dice.skewed(1...300)
+        procedure()
+        pass(60_000)
+        lossDue = nil
+        network.heal()
+    }
+
+    /// The server starts again with the settings that it had, and may not reach the others.
+    private func loseVolume() {
+        let victim = dice.pick(servers)
+        trace("\(victim.name) loses its volume")
+        let wasRunning = victim.isRunning
+        victim.kill()
+        victim.wipe()
+        // A single server that is set up as one has no other copy, and starts anew.
+        if victim.settings.foundsAlone, servers.allSatisfy({ $0.data == nil }) { servingID = nil }
+        if dice.chance(700) {
+            for other in servers where other !== victim { network.cut(victim, from: other) }
+        }
+        if wasRunning { victim.start() }
+    }
+
+    /// Stops all servers, and empties their directories.
+    /// - Returns: the writes that a backup has.
+    func wipeAll() -> Set<Int64> {
+        for server in servers {
+            server.kill()
+            server.wipe()
+        }
+        servingID = nil
+        return acknowledged
+    }
+
+    /// Gives up the cluster and its data, for a new one.
+    func discardCluster() { acknowledged.subtract(wipeAll()) }
+
     // MARK: Writes
 
     /// A client tries every server, for longer than an election takes.
@@ -102,7 +153,7 @@ final class Fleet {
             writeEverywhere()
             return false
         }
-        if !isWritten { fail("no quorum \(occasion)") }
+        if !isWritten { stall("no quorum \(occasion)") }
     }
 
     func requireRecovery() {

@@ -175,8 +175,7 @@ final class FleetMember {
     private func perform(_ action: Roster.Action) {
         switch action {
         case .propose(let command): propose(command.encode(CommandHeader()))
-        case .inquire(let address, let introduction)
-        where fleet.defects.rollout != .servesEveryRestore:
+        case .inquire(let address, let introduction):
             roster.record(fleet.inquire(at: address, as: introduction, by: server), from: address)
         case .removed(let peer): receive(.removed(by: peer))
         case .exclude(let reason): receive(.excluded(reason))

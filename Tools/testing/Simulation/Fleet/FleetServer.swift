@@ -95,12 +95,13 @@ final class FleetServer {
         else {
             return open()
         }
+        var settings = settings
+        if fleet.defects.rollout == .servesWithoutMajority { settings.expected = 1 }
         phase = .asking(
             FirstMember(
                 settings,
                 foundingID: data.foundingID,
                 directoryID: stored.directoryID,
-                lastIndex: UInt64(data.base.writes.count),
                 now: fleet.now
             )
         )
@@ -200,7 +201,7 @@ final class FleetServer {
                 .first { $0.foundingID == grant.clusterID }?.base
             data?.base = base ?? FleetState()
             openSoon()
-        case .fail(let reason): fleet.fail("\(name) gives up: \(reason)")
+        case .fail(let reason): fleet.stall("\(name) gives up: \(reason)")
         }
     }
 
@@ -222,7 +223,10 @@ final class FleetServer {
     }
 
     func respond(to other: Introduction) -> Introduction? {
-        if case .asking(let first) = phase { return first.introduction }
+        if case .asking(var first) = phase {
+            defer { phase = .asking(first) }
+            return first.respond(to: other)
+        }
         return withBootstrap { $0.respond(to: other) } ?? member?.roster.respond(to: other)
     }
 

@@ -37,8 +37,16 @@ struct RolloutOperator {
         switch step {
         case .grow: if count < 5 { grow() }
         case .rotateKey: rotateKey()
-        case .restore: restore(on: [fleet.servers[0]])
-        case .restoreEverywhere: restore(on: fleet.servers)
+        case .restore: restore()
+        case .restoreEverywhere: restoreByMistake(on: fleet.servers)
+        case .restoreApart: if count == 3 { restoreApart() }
+        case .growFromOne: if configuration == .list { growFromOne() }
+        case .loseVolume:
+            let procedure = fleet.dice.pick(RolloutPlan.Step.documented)
+            fleet.trace("during \(procedure)")
+            let fleet = fleet
+            fleet.losingVolume { perform(procedure) }
+            restore()
         case _ where count < 3: break
         case .restartLeader: restart(leader)
         case .restartFollower: restart(follower)
@@ -144,28 +152,58 @@ struct RolloutOperator {
         fleet.servers.removeLast(strays.count)
     }
 
-    private mutating func restore(on restored: [FleetServer]) {
-        hasFirstList = false
-        for server in fleet.servers {
-            server.kill()
-            server.wipe()
+    /// The restored server starts first only if there are enough others to found a cluster.
+    private func restore() {
+        let writes = fleet.wipeAll()
+        let restored = fleet.dice.pick(fleet.servers)
+        restored.restore(writes: writes)
+        var order = fleet.servers.filter { $0 !== restored }
+        order.insert(restored, at: order.count > 2 ? 0 : fleet.dice.number(0...order.count))
+        for server in order {
+            start(server)
+            fleet.pass(fleet.dice.pick([0, 0, 400, 1_500]))
         }
-        fleet.servingID = nil
-        for server in restored { server.restore(writes: fleet.acknowledged) }
-        for server in restored {
+        fleet.awaitAllReady()
+    }
+
+    /// Afterwards the operator keeps the server that serves, or any, and empties the others.
+    private func restoreByMistake(on restored: [FleetServer]) {
+        let writes = fleet.wipeAll()
+        for server in restored { server.restore(writes: writes) }
+        for server in fleet.servers {
             start(server)
             fleet.pass(fleet.dice.pick([0, 0, 200, 400]))
         }
-        if restored.count > 1 { tryAllServers() }
-        let kept = fleet.leader?.server ?? restored[0]
-        let others = fleet.servers.filter { $0 !== kept }
-        for server in others {
+        tryAllServers()
+        fleet.network.heal()
+        let kept = fleet.leader?.server ?? fleet.dice.pick(restored)
+        for server in restored where server !== kept {
             server.kill()
             server.wipe()
         }
-        for server in [kept] + others where !server.isRunning {
-            start(server)
-            if server.settings.listed.isEmpty { fleet.wait(for: kept.name) { kept.isReady } }
+        for server in [kept] + fleet.servers where !server.isRunning { start(server) }
+        fleet.awaitAllReady()
+    }
+
+    private func restoreApart() {
+        fleet.network.cut(fleet.servers[0], from: fleet.servers[1])
+        restoreByMistake(on: Array(fleet.servers.prefix(2)))
+    }
+
+    /// The first server's settings are changed only when it refuses the others.
+    private mutating func growFromOne() {
+        hasFirstList = false
+        fleet.discardCluster()
+        let (first, others) = (fleet.servers[0], fleet.servers.dropFirst())
+        first.settings = MembershipSettings(name: first.name, address: first.address)
+        first.settings.staysSingle = fleet.defects.rollout != .growsWithoutSettings
+        first.isOlder = false
+        first.start()
+        fleet.wait(for: first.name) { first.isReady }
+        for server in others { start(server) }
+        if !fleet.pass(1_500, until: { others.contains { $0.data != nil } }) {
+            first.kill()
+            start(first)
         }
         fleet.awaitAllReady()
     }
@@ -196,7 +234,7 @@ struct RolloutOperator {
         if configuration == .leaving, plan.probe == .readiness, let node = server.member?.node,
             fleet.leader?.report.status.membership.isVoter(node) == true
         {
-            fleet.fail("\(server.name) has stopped without leaving")
+            fleet.stall("\(server.name) has stopped without leaving")
         }
         server.kill()
         fleet.requireWrite("while \(server.name) is down")

@@ -54,6 +54,18 @@ package struct RolloutPlan: Sendable {
         case restore
         /// The backup is restored on every server by mistake; the operator then wipes all but one.
         case restoreEverywhere
+        /// The same on two of three servers, which reach the third but not each other.
+        case restoreApart
+        /// A new cluster begins as a single server without settings, and the others join it.
+        case growFromOne
+        /// One volume is lost during a documented procedure. The operator then restores a backup.
+        case loseVolume
+
+        /// The procedures of the manual. Those that make a cluster are the most delicate.
+        static let documented: [Step] = [
+            .restore, .restore, .restore, .growFromOne, .growFromOne, .restartLeader,
+            .rebuildFollower, .grow, .shrink, .replaceAll, .replaceMachine, .upgrade,
+        ]
     }
 
     package var configuration: Configuration
@@ -99,6 +111,10 @@ package enum RolloutMutant: String, CaseIterable, Sendable {
     case trustsJoined
     /// A restored server asks nobody.
     case servesEveryRestore
+    /// A restored server that meets no other with data serves.
+    case servesWithoutMajority
+    /// A server without settings admits members.
+    case growsWithoutSettings
     /// A server with another key counts as absent.
     case overlooksOtherKey
     /// A replacement votes beside the failed member, until that is dead.
@@ -121,6 +137,9 @@ package enum RolloutMutant: String, CaseIterable, Sendable {
         case .trustsReturned: plan(.autopilot, .outage, .restartFollower)
         case .trustsJoined: plan(.autopilot, .rebuildFollower, .restartFollower)
         case .servesEveryRestore: plan(.consul, .restoreEverywhere)
+        case .servesWithoutMajority: plan(.consul, .restoreApart)
+        case .growsWithoutSettings:
+            plan(.list, .growFromOne, .loseVolume)
         case .overlooksOtherKey: plan(.consul, .rotateKey)
         case .promotesBesideFailed: plan(.list, .rebuildLeader, .rebuildLeader, .rebuildLeader)
         case .keepsListedVoters: plan(.zooCfg, .replaceMachine, .replaceMachine)

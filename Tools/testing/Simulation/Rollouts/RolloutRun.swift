@@ -1,6 +1,6 @@
 /// A run in which an operator follows procedures on a `Fleet`, and goes on whenever the probe
-/// passes. Nothing fails by itself: the quorum must hold while each server is down, and only one
-/// cluster may acknowledge writes.
+/// passes. The quorum must hold while each server is down, unless a volume is lost meanwhile. Only
+/// one cluster may ever acknowledge writes.
 package final class RolloutRun {
     private let plan: RolloutPlan
     private let fleet: Fleet
