@@ -59,6 +59,11 @@ package final class Cluster: Sendable {
         if isFounder { roster.foundedAt = bootMilliseconds() }
         members = MemberRegistry(roster: SharedRoster(roster))
         driver = SharedDriver(settings, roster: members.roster, inbox: inbox, logger: logger)
+        if settings.isLevelHeld, members.roster.read({ $0.level }) < .three {
+            logger.warning(
+                "below level 3 no peer key closes the port; run roost raft level --raise"
+            )
+        }
         self.security = security
         self.settings = settings
         let work = AsyncStream.makeStream(of: Roster.Action.self)

@@ -95,13 +95,6 @@ extension ServerConfiguration {
             if agentRequirement == .tlsAndKey { return [] }
             return ["the peer key (encrypt) is not used: nodes must have certificates instead"]
         }
-        if isLevelHeld, !security.isPeerPortOpen, security.peers != .require {
-            return security.peerKeys.warnings + [
-                "the peer port is open while \(Setting.holdLevel.flag) keeps the cluster below "
-                    + "level 3: anyone who reaches it can read and change everything; "
-                    + "roost raft level --raise closes it"
-            ]
-        }
         guard warnsOfOpenPeerPort else {
             return security.peerKeys.warnings
         }

@@ -56,6 +56,17 @@ def raise_level(cluster, to):
         assert code == 0, text
 
 
+def upgraded_and_held(cluster, count, release):
+    """A cluster that the release has founded, and that this version keeps at that level."""
+    servers = cluster(count, kind=release.node)
+    wait_for_level(servers, release.level)
+    for node in servers.nodes:
+        node.newer = Held.newer
+        exchange(servers, node)
+    wait_until_all_can_rise(servers)
+    return servers
+
+
 # MARK: Joining
 
 @each_release(usual=LOWER_LEVEL + NEWEST)
@@ -70,10 +81,8 @@ def test_a_new_node_joins_an_older_cluster(cluster, release):
 
 
 @each_release(usual=LOWER_LEVEL + NEWEST)
-def test_an_older_node_joins_a_new_cluster_whose_level_is_held(cluster, release):
-    two = cluster(2, kind=Held)
-    assert levels(two) == {1}
-    raise_level(two, to=release.level)
+def test_an_older_node_joins_a_cluster_whose_level_is_held(cluster, release):
+    two = upgraded_and_held(cluster, 2, release)
     put_anywhere(two.nodes, "of", b"before")
     old = two.add("n3", [f"--join={two.followers()[0].peer}"], release.node).start()
     assert get_raw(consul_connection(old.http), "of") == b"before"
@@ -83,6 +92,12 @@ def test_an_older_node_joins_a_new_cluster_whose_level_is_held(cluster, release)
 
 
 # MARK: Founding
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_a_new_cluster_begins_at_the_newest_level_although_it_is_held(cluster, count):
+    """It began at level 1, which has no HTTP checks, and at which the peer key closes no port."""
+    assert levels(cluster(count, kind=Held)) == {NEWEST_LEVEL}
+
 
 @pytest.mark.parametrize(("release", "older"), [*cases(["n2"], name="one older", usual=OLDEST),
                                                 *cases(["n1", "n3"], name="two older", usual=LOWER_LEVEL)])
@@ -130,9 +145,7 @@ def objection(level, node, release):
 def test_a_node_that_goes_back_too_late_is_told_so(cluster, release):
     """The level rises while it hangs, so that its own state is still one that the older version knows."""
     release.require_lower_level()
-    three = cluster(3, kind=Held)
-    raise_level(three, to=release.level)
-    wait_for_level(three, release.level)
+    three = upgraded_and_held(cluster, 3, release)
     asked, late = three.leader(), three.followers()[0]
     late.pause()
     code, text = roost(asked, "raft", "level", "--raise")

@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from harness.load import consul_connection, put
+from harness.recorded import held_at_first_level
 from harness.releases import metric
 from harness.servers import http_get
 from harness.common.cluster import write_many
@@ -119,8 +120,8 @@ def test_history_gives_way_before_writes_are_refused(launch, memory_disk):
     assert versions(server) == [b"kept"]
 
 
-def test_a_downgrade_deletes_the_history_that_the_older_version_would_keep_forever(launch):
-    server = launch(arguments=["--hold-level=true"])
+def test_a_downgrade_deletes_the_history_that_the_older_version_would_keep_forever(launch, tmp_path):
+    server = launch(**held_at_first_level(tmp_path))
     write(server, b"secret")
     assert server.stop() == 0
     assert b"secret" in stored(server)

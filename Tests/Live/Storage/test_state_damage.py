@@ -11,6 +11,7 @@ import pytest
 
 from harness.load import consul_connection, get_raw
 from harness.privileges import require_mounts
+from harness.recorded import held_at_first_level
 from harness.releases import Held, newest_before
 from harness.servers import http_get
 from harness.state_files import overwrite, places, replace_value, state_file, zero_pages_of
@@ -283,10 +284,10 @@ def test_a_state_without_checksums_is_recovered_only_on_request(launch, tmp_path
     assert read(launch(data=tmp_path / "new")) == VALUES
 
 
-def test_a_downgrade_by_root_leaves_the_files_to_their_owner(launch):
+def test_a_downgrade_by_root_leaves_the_files_to_their_owner(launch, tmp_path):
     if os.geteuid() != 0:
         pytest.skip("needs root to change owners")
-    server = write(launch(arguments=["--hold-level=true"]))
+    server = write(launch(**held_at_first_level(tmp_path)))
     server.kill()
     subprocess.run(["chown", "-R", "1234:1234", server.data], check=True)
     roost_log(server, "downgrade", "--to", "0.12.0")

@@ -24,6 +24,7 @@ from harness.jute import (
     ustring,
     vector,
 )
+from harness.recorded import held_at_first_level
 from harness.waiting import eventually
 from harness.common.keeper import CHECK_NOT_EXISTS, CREATE_IF_NOT_EXISTS, FILTERED_LIST, REMOVE_RECURSIVE
 
@@ -59,8 +60,8 @@ def test_the_features_are_in_no_list_and_hide_no_znode(client):
         client.must(REMOVE_RECURSIVE, remove("/keeper", 2))
 
 
-def test_nothing_of_it_is_served_below_level_4(launch):
-    held = Session(launch(arguments=["--hold-level=true"]).zookeeper)
+def test_nothing_of_it_is_served_below_level_4(launch, tmp_path):
+    held = Session(launch(**held_at_first_level(tmp_path)).zookeeper)
     assert held.error("getData", path_watch(FLAGS)) == ERR["noNode"]
     assert held.error("multi", multi_body(operation(CHECK_NOT_EXISTS, delete_body("/a")))) == ERR["marshalling"]
     assert held.error(REMOVE_RECURSIVE, remove("/a", 1)) == ERR["unimplemented"]

@@ -39,7 +39,6 @@ extension ServerConfiguration {
         settings.expected = search?.expected ?? (join == nil ? 1 : 0)
         settings.staysSingle = staysSingle
         settings.givesUp = cluster.count > 1 || join != nil
-        settings.level = isLevelHeld ? .oldest : .newest
         settings.firstIndex = firstIndex
         addZooKeeperZxids(to: &settings)
         return settings
@@ -72,7 +71,8 @@ extension ServerConfiguration {
     ) -> [String] {
         var ignored: [String] = []
         let unknown = cluster.map(\.name).filter { !members.contains($0) }
-        if !unknown.isEmpty, ensemble.servers.isEmpty, !settings.bool(.clusterByName), !awaitsOthers {
+        if !unknown.isEmpty, ensemble.servers.isEmpty, !settings.bool(.clusterByName), !awaitsOthers
+        {
             ignored.append(
                 "\(Setting.cluster.flag) adds no members (\(unknown.joined(separator: ","))); "
                     + "start them with --join"
