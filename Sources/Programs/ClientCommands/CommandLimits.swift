@@ -21,6 +21,8 @@ package enum CommandLimits {
     /// The most attempts at an undo or rewind with --yes, if other clients' writes keep
     /// conflicting.
     static let reversalAttemptsMax = 10
+    /// The most attempts at an update of an ACL object. Each conflict is another client's success.
+    static let updateAttemptsMax = 100
     static let pageItemsMax = ClientLimits.pageItemsMax
     static let cellCharactersMax = 60
 

@@ -159,7 +159,7 @@ private struct CommandDescription {
             field("new", command.isNew)
         case .deleteToken(let command): field("accessor", command.accessor)
         case .acl(let command):
-            if case .writeToken(let write) = command { add(write.token) }
+            if case .writeToken(let write) = command.unconditional { add(write.token) }
             fields += command.fields
         default: break
         }

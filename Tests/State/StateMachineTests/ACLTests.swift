@@ -108,6 +108,25 @@ import Testing
         #expect(try flaws() == [])
     }
 
+    @Test func `of two updates with the same condition, the second fails`() throws {
+        let (role, holder) = (
+            RoleDefinition(id: "r", name: "r"), TokenDefinition(accessor: "t", secret: "t")
+        )
+        for number: UInt8 in 4...13 { try state.apply(.raiseLevel(.init(to: .init(number)))) }
+        let writes: [(_ isNew: Bool) -> ACLCommand] = [
+            { .setPolicy(policy("a"), isNew: $0) }, { .setRole(role, policies: [], isNew: $0) },
+            { .writeToken(WriteToken(holder, isNew: $0)) },
+        ]
+        for write in writes {
+            try run(write(true))
+            let index = try state.read { view in try view.summary }.clientIndex
+            let update = ACLCommand.conditional(write(false), modifyIndex: index)
+            try run(update)
+            #expect(try error(of: update) == .modified(index: index + 1))
+            try run(write(false))
+        }
+    }
+
     @Test func `a built-in policy can be renamed, and nothing else`() throws {
         var builtin = PolicyDefinition.management
         (builtin.name, builtin.rules) = ("root", [])

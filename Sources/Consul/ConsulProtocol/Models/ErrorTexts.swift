@@ -133,6 +133,7 @@ public enum ErrorTexts {
             "Delete operation not permitted on the builtin \(name) policy"
         case .methodTypeChanged: "the Type field of an Auth Method is immutable"
         case .methodOfRuleChanged: "the AuthMethod field of an Binding Rule is immutable"
+        case .modified(let index): "the object has changed: its ModifyIndex is now \(index)"
         }
     }
 

@@ -42,7 +42,7 @@ package enum OutcomeResponse {
     private static func status(_ error: ConsulError) -> Int {
         switch error {
         case .token(.bootstrapped), .token(.otherBootstrap), .token(.revoked), .token(.denied): 403
-        case .token(.secretDeleted): 409
+        case .token(.secretDeleted), .token(.modified): 409
         default: 500
         }
     }

@@ -15,7 +15,24 @@ enum ACLWrite {
     ) -> HandlerAction {
         let level = loop.level
         guard level >= .three else { return failure(ErrorTexts.text(.needsLevel(level))) }
+        var command = command
+        // Older members know no condition, and write as Consul does, which ignores the parameter.
+        if isUpdate(command), level >= .thirteen, request.parameters.has("cas") {
+            guard let index = UInt64(request.parameters.first("cas")) else {
+                return .respond(.badRequest("?cas= must be the ModifyIndex that was read"))
+            }
+            command = .conditional(command, modifyIndex: index)
+        }
         return .propose([command.encode(request.commandHeader)], .catalogWrite)
+    }
+
+    /// Whether the command replaces a token, policy or role.
+    private static func isUpdate(_ command: ACLCommand) -> Bool {
+        switch command {
+        case .writeToken(let write): !write.isNew
+        case .setPolicy(_, let isNew), .setRole(_, _, let isNew): !isNew
+        case .setAuthMethod, .setBindingRule, .delete, .reapTokens, .conditional: false
+        }
     }
 
     /// Deletes a policy or role.

@@ -30,6 +30,8 @@ typealias ACLField = (label: String, value: String?)
 protocol ACLObject: Codable {
     /// The object's kind, as paths and messages name it.
     static var kind: String { get }
+    var id: String { get }
+    var modifyIndex: UInt64? { get }
     /// Prints the object as text.
     func show()
 }
@@ -55,6 +57,29 @@ extension ConsulClient {
     ) async throws -> Object {
         let path = "/v1/acl/\(Object.kind)" + (id.map { "/" + APIRequest.escaped($0) } ?? "")
         return try await decoded(.put, path, body: JSONEncoder().encode(object), what: what)
+    }
+
+    /// Changes an object, and returns what the server has stored. If another client has changed it
+    /// since it was read, reads it again, so that neither update undoes the other.
+    func update<Object: ACLObject>(
+        _ found: Object,
+        what: String,
+        by change: (inout Object) throws -> Void
+    ) async throws -> Object {
+        let path = "/v1/acl/\(Object.kind)/\(APIRequest.escaped(found.id))"
+        var object = found
+        for _ in 0..<CommandLimits.updateAttemptsMax {
+            let condition = [("cas", object.modifyIndex?.description)]
+            try change(&object)
+            let body = try JSONEncoder().encode(object)
+            let response =
+                try await send(.put, path, condition, body: body, what: what, accepted: [409])
+            if response.status == 200 { return try Self.decode(Object.self, response, what: what) }
+            object = try await decoded(.get, path, what: what)
+        }
+        throw CommandFailure.conditionNotMet(
+            "\(what) failed, because other clients keep changing it; try again"
+        )
     }
 
     /// Reads a policy or role by its name or ID.

@@ -68,6 +68,8 @@ struct ACLLinks: Codable {
 /// A token or role without its links.
 protocol LinkHolder: Codable {
     static var kind: String { get }
+    var id: String { get }
+    var modifyIndex: UInt64? { get }
     /// The object's lines in text output, with those of its links among them.
     func fields(with links: [ACLField]) -> [ACLField]
 }
@@ -93,6 +95,8 @@ struct Linked<Own: LinkHolder>: ACLObject {
     }
 
     static var kind: String { Own.kind }
+    var id: String { own.id }
+    var modifyIndex: UInt64? { own.modifyIndex }
 
     func show() { Self.show(fields: own.fields(with: links.fields)) }
 }

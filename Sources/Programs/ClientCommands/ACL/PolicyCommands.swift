@@ -223,21 +223,22 @@ struct PolicyUpdate: ClientCommand {
 
     func run(with client: ConsulClient) async throws {
         let text = try rules?.text()
-        var changed = try await client.find(PolicyDescription.self, policy)
-        let oldName = changed.name
+        let found = try await client.find(PolicyDescription.self, policy)
         let erasure = PolicyErasure(
-            ofPolicy: changed.id,
-            named: oldName,
-            from: PolicyErasure.Fields(rules: changed.rules),
+            ofPolicy: found.id,
+            named: found.name,
+            from: PolicyErasure.Fields(rules: found.rules),
             to: PolicyErasure.Fields(rules: text)
         )
-        if erasure != nil { try Consent.ask("Erase all rules of policy '\(oldName)'?") }
-        changed.rules = text ?? changed.rules
-        changed.name = name ?? changed.name
-        changed.description = description ?? changed.description
-        if allDatacenters || !datacenter.isEmpty { changed.datacenters = datacenter }
+        if erasure != nil { try Consent.ask("Erase all rules of policy '\(found.name)'?") }
         let what = "updating policy '\(policy)'\(rules?.origin ?? "")"
-        try await client.put(changed, id: changed.id, what: what).show(asJSON: options.json)
+        let stored = try await client.update(found, what: what) { changed in
+            changed.rules = text ?? changed.rules
+            changed.name = name ?? changed.name
+            changed.description = description ?? changed.description
+            if allDatacenters || !datacenter.isEmpty { changed.datacenters = datacenter }
+        }
+        try stored.show(asJSON: options.json)
         erasure?.report()
     }
 }

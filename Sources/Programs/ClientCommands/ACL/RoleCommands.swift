@@ -130,13 +130,14 @@ struct RoleUpdate: ClientCommand {
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
-        var changed = try await client.find(RoleDescription.self, role)
-        changed.own.name = name ?? changed.own.name
-        changed.own.description = description ?? changed.own.description
-        let erasure = try LinkErasure(of: changed, id: changed.own.id, by: change, given.links())
-        try changed.links.apply(change, of: given.links())
-        try await client.put(changed, id: changed.own.id, what: "updating role '\(role)'")
-            .show(asJSON: options.json)
+        let found = try await client.find(RoleDescription.self, role)
+        let erasure = try LinkErasure(of: found, id: found.id, by: change, given.links())
+        let stored = try await client.update(found, what: "updating role '\(role)'") { changed in
+            changed.own.name = name ?? changed.own.name
+            changed.own.description = description ?? changed.own.description
+            try changed.links.apply(change, of: given.links())
+        }
+        try stored.show(asJSON: options.json)
         erasure?.report()
     }
 }

@@ -51,6 +51,8 @@ struct TokenFields: LinkHolder {
 
     static let kind = "token"
 
+    var id: String { accessor }
+
     func fields(with links: [ACLField]) -> [ACLField] {
         let first: [ACLField] = [
             ("AccessorID", accessor), ("SecretID", secret), ("Description", description ?? ""),
@@ -248,14 +250,13 @@ struct TokenUpdate: ClientCommand {
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
-        var token = try await accessor.read(with: client)
-        token.own.secret = nil
-        token.own.description = description ?? token.own.description
-        let id = token.own.accessor
-        let links = given.links(roles: role)
-        let erasure = try LinkErasure(of: token, id: id, by: change, links)
-        try token.links.apply(change, of: links)
-        token = try await client.put(token, id: id, what: "updating token \(id)")
+        let (found, links) = (try await accessor.read(with: client), given.links(roles: role))
+        let erasure = try LinkErasure(of: found, id: found.id, by: change, links)
+        var token = try await client.update(found, what: "updating token \(found.id)") { token in
+            token.own.secret = nil
+            token.own.description = description ?? token.own.description
+            try token.links.apply(change, of: links)
+        }
         token.own.secret = nil
         try token.show(asJSON: options.json)
         erasure?.report()

@@ -8,7 +8,8 @@ public import Bytes
 /// other set…       definition, new 0/1
 /// deleteACLObject  ACLObjectKind, ID byte string; or 0 alone: the expired tokens
 /// ```
-/// `isNew`: the object must not exist yet; otherwise it must.
+/// `isNew`: the object must not exist yet; otherwise it must. From level 13 on, its byte may be 2
+/// for a token, policy or role: an update that needs the ModifyIndex which follows as a varint.
 public enum ACLCommand: Equatable, Sendable {
     case writeToken(WriteToken)
     case setPolicy(PolicyDefinition, isNew: Bool)
@@ -20,6 +21,10 @@ public enum ACLCommand: Equatable, Sendable {
     case delete(ACLObjectKind, id: ByteString)
     /// Sent by the leader: deletes tokens that have expired by the entry's time.
     case reapTokens
+    /// An update of a token, policy or role, which fails unless that still has this ModifyIndex.
+    indirect case conditional(ACLCommand, modifyIndex: UInt64)
+
+    private static let conditionTag: UInt8 = 2
 
     public var kind: CommandKind {
         switch self {
@@ -29,7 +34,13 @@ public enum ACLCommand: Equatable, Sendable {
         case .setAuthMethod: .setAuthMethod
         case .setBindingRule: .setBindingRule
         case .delete, .reapTokens: .deleteACLObject
+        case .conditional(let update, _): update.kind
         }
+    }
+
+    /// The command without its condition.
+    public var unconditional: ACLCommand {
+        if case .conditional(let update, _) = self { update } else { self }
     }
 
     public func encode(_ header: CommandHeader) -> [UInt8] {
@@ -37,9 +48,11 @@ public enum ACLCommand: Equatable, Sendable {
         header.encode(kind, into: &writer)
         func write(_ definition: some Definition, isNew: Bool) {
             definition.encode(into: &writer, .three)
-            writer.bool(isNew)
+            guard case .conditional(_, let index) = self else { return writer.bool(isNew) }
+            writer.integer(Self.conditionTag)
+            writer.varint(index)
         }
-        switch self {
+        switch unconditional {
         case .writeToken(let command):
             write(command.token, isNew: command.isNew)
             ACLReference.encode(command.policies, into: &writer)
@@ -55,25 +68,28 @@ public enum ACLCommand: Equatable, Sendable {
             writer.integer(kind.rawValue)
             writer.byteString(id)
         case .reapTokens: writer.integer(UInt8(0))
+        case .conditional: preconditionFailure("an update has one condition")
         }
         return writer.bytes
     }
 
     @_lifetime(reader: copy reader)
     init(_ kind: CommandKind, from reader: inout SpanReader) throws(BytesError) {
+        var condition: UInt64?
         switch kind {
         case .writeToken:
             let token = try TokenDefinition(from: &reader, .three)
-            var command = WriteToken(token, isNew: try reader.bool())
+            var command = WriteToken(token, isNew: try Self.isNew(in: &reader, &condition))
             command.policies = try ACLReference.decodeList(from: &reader)
             command.roles = try ACLReference.decodeList(from: &reader)
             command.ttlMilliseconds = try reader.signedVarint()
             self = .writeToken(command)
         case .setPolicy:
-            self = .setPolicy(try .init(from: &reader, .three), isNew: try reader.bool())
+            let policy = try PolicyDefinition(from: &reader, .three)
+            self = .setPolicy(policy, isNew: try Self.isNew(in: &reader, &condition))
         case .setRole:
             let role = try RoleDefinition(from: &reader, .three)
-            let isNew = try reader.bool()
+            let isNew = try Self.isNew(in: &reader, &condition)
             self = .setRole(
                 role,
                 policies: try ACLReference.decodeList(from: &reader),
@@ -94,6 +110,19 @@ public enum ACLCommand: Equatable, Sendable {
             }
         default: throw .badTag(offset: 1, tag: UInt64(kind.rawValue))
         }
+        if let condition { self = .conditional(self, modifyIndex: condition) }
+    }
+
+    @_lifetime(reader: copy reader)
+    private static func isNew(
+        in reader: inout SpanReader,
+        _ condition: inout UInt64?
+    ) throws(BytesError) -> Bool {
+        let offset = reader.offset
+        let tag: UInt8 = try reader.integer()
+        guard tag <= conditionTag else { throw .badTag(offset: offset, tag: UInt64(tag)) }
+        if tag == conditionTag { condition = try reader.varint() }
+        return tag == 1
     }
 }
 

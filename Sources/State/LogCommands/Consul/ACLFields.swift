@@ -33,6 +33,7 @@ extension ACLCommand {
         case .setBindingRule(let rule, let isNew): return fields(of: rule, rule.fields, isNew)
         case .delete(let kind, let id): return shown(["object": "\(kind)", "id": id.text])
         case .reapTokens: return shown(["object": "expiredTokens"])
+        case .conditional(let update, let index): return update.fields + shown(["cas": "\(index)"])
         }
     }
 

@@ -201,4 +201,6 @@ public enum TokenError: Error, Equatable, Sendable {
     case builtinDeleted(ByteString)
     case methodTypeChanged
     case methodOfRuleChanged
+    /// The object of a conditional update has another ModifyIndex, which is the value.
+    case modified(index: UInt64)
 }

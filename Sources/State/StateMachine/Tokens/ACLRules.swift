@@ -14,6 +14,24 @@ extension ApplyTransaction {
         case .setBindingRule(let rule, let isNew): return try setBindingRule(rule, isNew: isNew)
         case .delete(let kind, let id): return try deleteObject(kind, id: id)
         case .reapTokens: return try reapTokens()
+        case .conditional(let update, let wanted):
+            // No server proposes a condition below level 13. The update reports a missing object.
+            if let stored = try modifyIndex(ofObjectOf: update) {
+                let shown = max(stored, summary.restores.modifyIndexMin)
+                guard shown == wanted else { return .failed(.token(.modified(index: shown))) }
+            }
+            return try apply(update)
+        }
+    }
+
+    private func modifyIndex(ofObjectOf update: ACLCommand) throws(StateError) -> UInt64? {
+        switch update {
+        case .writeToken(let write): try view.token(accessor: write.token.accessor)?.modifyIndex
+        case .setPolicy(let policy, _):
+            try view.aclObject(PolicyDefinition.self, id: policy.id)?.modifyIndex
+        case .setRole(let role, _, _):
+            try view.aclObject(RoleDefinition.self, id: role.id)?.modifyIndex
+        case .setAuthMethod, .setBindingRule, .delete, .reapTokens, .conditional: nil
         }
     }
 
