@@ -41,6 +41,8 @@ package struct WrittenCommand {
     /// The first word that begins with a dash, but is no option of the command.
     package private(set) var unknownOption: String?
 
+    package var positionalCount: Int { values.count { $0.parameter.kind == "positional" } }
+
     package init(_ words: [String], root: any ParsableCommand.Type) {
         var (command, rest) = (root, words[...])
         while let word = rest.first, let next = Self.subcommand(word, of: command) {

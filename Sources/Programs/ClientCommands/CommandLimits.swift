@@ -57,6 +57,4 @@ package enum CommandLimits {
     static let initialTokenWaitSeconds = 5
     /// How long a write waits to learn the flags that it resets. The write has its own timeout.
     static let flagsReadMilliseconds: Int64 = 1_000
-    /// How long a write without a value waits to see whether data is piped into it.
-    static let pipedInputMilliseconds: Int32 = 2_000
 }

@@ -16,6 +16,8 @@ struct Invocation {
     private static let clientFlags = ["--json", "--stale"]
     private static let clientOptions = ClientOptions.serverOptions + ["--token", "--timeout"]
 
+    private static let helpFlags = ["-h", "-help", "--help", "--help-hidden", "--version"]
+
     private static let optionalFiles = ["--ca-file", "--auth-file"]
 
     /// Roost's commands by the words that users of other tools are likely to type.
@@ -45,16 +47,18 @@ struct Invocation {
             rest = rest.dropFirst(count)
         }
         arguments = early + rest
-        if path == ["rewind"] { arguments = arguments.flatMap(Self.splitZnodeOption) }
+        if path == ["rewind"] { arguments = arguments.flatMap(Self.splitNameOption) }
         // This is the older form of `roost completion`.
         if path.isEmpty, arguments.first == "--generate-completion-script" {
             self = Invocation(["completion"] + arguments.dropFirst())
         }
     }
 
-    /// `--znode` is a flag, but `roost rewind` also takes `--znode=PATH`.
-    private static func splitZnodeOption(_ word: String) -> [String] {
-        word.hasPrefix("--znode=") ? ["--znode", String(word.dropFirst("--znode=".count))] : [word]
+    /// `--znode` and `--prefix` are flags, but `roost rewind` also takes `--znode=PATH` and
+    /// `--prefix=NAME`.
+    private static func splitNameOption(_ word: String) -> [String] {
+        let flag = ["--znode", "--prefix"].first { word.hasPrefix($0 + "=") }
+        return flag.map { [$0, String(word.dropFirst($0.count + 1))] } ?? [word]
     }
 
     /// Whether the words name no command, and at most ask for help.
@@ -76,6 +80,18 @@ struct Invocation {
             root: Roost.self,
             except: group is any SettingCommand.Type ? Setting.all.map(\.flag) : Self.optionalFiles
         )
+    }
+
+    /// The message for a value that reads as a request for help, with which the command would
+    /// succeed without writing.
+    var helpAsValue: String? {
+        guard ValueSource.isTaken(by: path) else { return nil }
+        let request = arguments.prefix { $0 != "--" }.first(where: Self.helpFlags.contains)
+        guard let request, WrittenCommand(parsedWords, root: Roost.self).positionalCount == 1 else {
+            return nil
+        }
+        return "if '\(request)' is the value, put the options first, and -- before the name and "
+            + "the value; for help, run roost help \(path.joined(separator: " "))"
     }
 
     /// Advice for an unknown option that the parser's own message would not help with.

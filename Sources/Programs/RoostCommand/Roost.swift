@@ -73,7 +73,9 @@ struct Roost: AsyncParsableCommand {
         }
         let invocation = Invocation(Array(words.dropFirst()))
         do throws(CommandFailure) {
-            if let mistake = invocation.mistake ?? invocation.emptyPath { throw .usage(mistake) }
+            if let mistake = invocation.mistake ?? invocation.emptyPath ?? invocation.helpAsValue {
+                throw .usage(mistake)
+            }
             if invocation.asksForOverview { return Terminal.write(Data(help.utf8)) }
             if let help = SettingHelp(invocation.words) {
                 return Terminal.write(Data(try help.text.utf8))

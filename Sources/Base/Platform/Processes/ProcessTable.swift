@@ -8,8 +8,6 @@ struct ProcessEntry: Equatable {
     let isStopped: Bool
     /// When the process started, in clock ticks since the boot.
     let startTicks: UInt64
-    /// Whether the process leads its group, and ignores the signals of job control.
-    let isInteractiveShell: Bool
 
     /// - Parameter line: "PID (NAME) STATE PARENT ...", where NAME may contain anything.
     init?(id: pid_t, line: [UInt8]) {
@@ -20,10 +18,6 @@ struct ProcessEntry: Equatable {
         else { return nil }
         (self.id, self.parent, self.startTicks) = (id, parent, startTicks)
         isStopped = fields[1] == "T"
-        let ignored = fields.dropFirst(31).first.flatMap { UInt64($0) } ?? 0
-        isInteractiveShell =
-            pid_t(fields[3]) == id
-            && [SIGTSTP, SIGTTOU].allSatisfy { ignored >> ($0 - 1) & 1 == 1 }
     }
 }
 
@@ -43,14 +37,6 @@ enum ProcessTable {
         // A process that cannot be read has ended, or is another user's.
         guard isUsable, let line = try? FileSystem.contents("/proc/\(id)/stat") else { return nil }
         return ProcessEntry(id: id, line: line)
-    }
-
-    /// The words of a process's command line; none if they cannot be read.
-    static func arguments(of id: pid_t) -> [[UInt8]] {
-        guard isUsable, let line = try? FileSystem.contents("/proc/\(id)/cmdline") else {
-            return []
-        }
-        return line.split(separator: 0, omittingEmptySubsequences: false).dropLast().map(Array.init)
     }
 
     /// The chosen children of this process and all below them; parents before their children.

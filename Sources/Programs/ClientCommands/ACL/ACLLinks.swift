@@ -107,15 +107,15 @@ struct LinkErasure {
     private let subject: String
     private let undo: String
 
-    /// Asks a person. Returns nil if nothing is erased.
-    init?<Own>(of holder: Linked<Own>, id: String, by change: LinkChange, _ given: ACLLinks)
+    /// Returns nil if nothing is erased.
+    init?<Own>(of holder: Linked<Own>, by change: LinkChange, _ given: ACLLinks, isAgreed: Bool)
         throws(CommandFailure)
     {
         let old = holder.links.options
         guard change == .replace, given.options.isEmpty, !old.isEmpty else { return nil }
-        subject = "all rights of \(Own.kind) \(id)"
-        undo = "acl \(Own.kind) update \(id) \(old.joined(separator: " "))"
-        try Consent.ask("Remove \(subject)?")
+        subject = "all rights of \(Own.kind) \(holder.id)"
+        undo = "acl \(Own.kind) update \(holder.id) \(old.joined(separator: " "))"
+        if !isAgreed { try Consent.require("Remove \(subject)?") }
     }
 
     func report() { Loss.report("removed \(subject)", "to undo this", command: undo) }

@@ -212,6 +212,7 @@ struct PolicyUpdate: ClientCommand {
     @Option(help: "Description.") var description: String?
     @Option(help: "Apply only in this datacenter. Repeatable.") var datacenter: [String] = []
     @Flag(help: "Apply in every datacenter.") var allDatacenters = false
+    @Flag(name: [.short, .long], help: "Do not ask before all rules are erased.") var yes = false
     @OptionGroup var options: ClientOptions
 
     func validate() throws {
@@ -230,7 +231,7 @@ struct PolicyUpdate: ClientCommand {
             from: PolicyErasure.Fields(rules: found.rules),
             to: PolicyErasure.Fields(rules: text)
         )
-        if erasure != nil { try Consent.ask("Erase all rules of policy '\(found.name)'?") }
+        if erasure != nil, !yes { try Consent.require("Erase all rules of policy '\(found.name)'?") }
         let what = "updating policy '\(policy)'\(rules?.origin ?? "")"
         let stored = try await client.update(found, what: what) { changed in
             changed.rules = text ?? changed.rules

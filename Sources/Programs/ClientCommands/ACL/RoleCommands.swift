@@ -126,12 +126,14 @@ struct RoleUpdate: ClientCommand {
     @Option(help: "New name.") var name: String?
     @Option(help: "Description.") var description: String?
     @Flag var change = LinkChange.add
+    @Flag(name: [.short, .long], help: "Do not ask before --replace removes all rights.")
+    var yes = false
     @OptionGroup var given: LinkOptions
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
         let found = try await client.find(RoleDescription.self, role)
-        let erasure = try LinkErasure(of: found, id: found.id, by: change, given.links())
+        let erasure = try LinkErasure(of: found, by: change, given.links(), isAgreed: yes)
         let stored = try await client.update(found, what: "updating role '\(role)'") { changed in
             changed.own.name = name ?? changed.own.name
             changed.own.description = description ?? changed.own.description

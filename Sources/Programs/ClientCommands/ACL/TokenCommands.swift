@@ -244,6 +244,8 @@ struct TokenUpdate: ClientCommand {
     var accessor: AccessorArgument
     @Option(help: "Description.") var description: String?
     @Flag var change = LinkChange.add
+    @Flag(name: [.short, .long], help: "Do not ask before --replace removes all rights.")
+    var yes = false
     @Option(help: ArgumentHelp("A role's name or ID. Repeatable.", valueName: "name"))
     var role: [NamedLink] = []
     @OptionGroup var given: LinkOptions
@@ -251,7 +253,7 @@ struct TokenUpdate: ClientCommand {
 
     func run(with client: ConsulClient) async throws {
         let (found, links) = (try await accessor.read(with: client), given.links(roles: role))
-        let erasure = try LinkErasure(of: found, id: found.id, by: change, links)
+        let erasure = try LinkErasure(of: found, by: change, links, isAgreed: yes)
         var token = try await client.update(found, what: "updating token \(found.id)") { token in
             token.own.secret = nil
             token.own.description = description ?? token.own.description

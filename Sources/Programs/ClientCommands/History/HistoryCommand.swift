@@ -105,8 +105,10 @@ struct HistoryCommand: ClientCommand {
             Terminal.printError("this is the history of keys; for the znode \(name) add --znode")
         }
         if let name, restore != nil {
-            let subject = command.subject
-            try NameDoubt(written: name, meant: subject.name)?.settle(asking: "Restore \(subject)?")
+            let meant = target.znode ? try ZnodePath(argument: name).exact : command.subject.name
+            guard [meant, "/" + meant].contains(name) else {
+                throw CommandFailure.ambiguous(name, meaning: meant)
+            }
         }
         try await command.act(client)
     }

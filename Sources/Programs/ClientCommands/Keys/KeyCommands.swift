@@ -65,8 +65,9 @@ struct KeyPut: ClientCommand {
         commandName: "put",
         abstract: "Set the value of a key.",
         discussion: """
-            VALUE is text, @FILE to read a file, or - to read stdin; default: empty. To set text \
-            that begins with @, pipe it: echo -n @x | roost kv put k -
+            VALUE is text, @FILE to read a file, or - to read stdin. An empty file or input is \
+            refused; for an empty value, write ''. To set text that begins with @, pipe it: \
+            echo -n @x | roost kv put k -
 
             Put -- before a value that begins with a dash. If an empty value erases the old one, \
             or a write without --flags resets the key's flags, the command says so, and prints \
@@ -86,7 +87,7 @@ struct KeyPut: ClientCommand {
     )
 
     @Argument(help: "Key.") var key: String
-    @Argument(help: "Text, @FILE, or - for stdin.") var value: String?
+    @Argument(help: "Text, @FILE, - for stdin, or '' for an empty value.") var value: String
     @Option(parsing: .unconditional, help: "Number to store with the key.") var flags: UInt64?
     @Option(index: "Set only if ModifyIndex equals this; 0: only if the key is new.")
     var cas: UInt64?
@@ -100,21 +101,17 @@ struct KeyPut: ClientCommand {
     }
 
     func run(with client: ConsulClient) async throws {
-        let (name, doubt) = (try KeyName(key).clean, try NameDoubt(key: key))
-        try doubt?.settle(asking: "Set \(Subject.key(name))?")
-        let value = try ValueSource.value(of: value)
+        let (name, value) = (try KeyName(key).exact, try ValueSource.value(of: value))
         let overwrite = await Overwrite(
             of: .key(name),
-            by: value,
-            isNameInDoubt: doubt != nil,
+            empties: value.isEmpty,
             locks: acquire != nil,
             resetsFlags: flags == nil,
             at: client
         )
-        try overwrite?.settle(value)
         let write = APIRequest.putKey(
             name,
-            value: value.bytes,
+            value: value,
             flags: flags,
             ifIndex: cas,
             acquire: acquire,
@@ -157,9 +154,7 @@ struct KeyCreate: ClientCommand {
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
-        let name = try KeyName(key).clean
-        try NameDoubt(key: key)?.settle(asking: "Create \(Subject.key(name))?")
-        let bytes = try ValueSource.value(of: value).bytes
+        let (name, bytes) = (try KeyName(key).exact, try ValueSource.value(ofOptional: value))
         let write = APIRequest.putKey(name, value: bytes, ifIndex: 0)
         let response = try await client.send(write.named("creating '\(key)'"))
         guard response.text == "true" else {
@@ -211,33 +206,37 @@ struct KeyDelete: ClientCommand {
         commandName: "delete",
         abstract: "Delete a key, or all keys under a prefix.",
         discussion: """
-            Succeeds if the key does not exist. A prefix with an empty part, such as app//, is \
-            refused, because it usually comes from an empty variable.
+            Succeeds if the key does not exist. A name with an empty part, such as app//mode, is \
+            refused, because it usually comes from an empty variable. So is app --recursive if \
+            it would take apple too: write app/ for the folder, or --prefix app for both.
 
-            \(DeletionOptions.discussion) It also asks before it deletes all keys, or a folder's \
-            neighbours: app takes apple too, and app/ does not.
+            \(DeletionOptions.discussion) Deleting all keys always needs that.
 
             EXAMPLES
               roost kv delete app/mode
               roost kv delete app/mode --cas 42
               roost kv delete app/ --recursive --dry-run
               roost kv delete app/ --recursive
+              roost kv delete --prefix jobs/2026-
             """,
         aliases: ["rm"]
     )
 
-    @Argument(help: "Key, or prefix with --recursive.") var key: String
-    @Flag(name: .recursive, help: "Delete all keys that begin with KEY.") var recursive = false
+    @Argument(help: "Key, folder or prefix.") var key: String
+    @Flag(name: .recursive, help: "Delete the folder KEY with all its keys.") var recursive = false
+    @Flag(help: "Delete all keys that begin with KEY, also in other folders.") var prefix = false
     @Option(index: "Delete only if ModifyIndex equals this.") var cas: UInt64?
     @OptionGroup var manner: DeletionOptions
     @OptionGroup var options: ClientOptions
 
+    private var isOfMany: Bool { recursive || prefix }
+
     func validate() throws {
-        try manner.validate(isRecursive: recursive)
-        if recursive, cas != nil {
+        try manner.validate(isRecursive: isOfMany)
+        if isOfMany, cas != nil {
             throw ValidationError("--cas cannot be used with --recursive")
         }
-        if key.isEmpty, !recursive {
+        if KeyName(key).written.isEmpty, !isOfMany {
             throw ValidationError(
                 "missing key; to delete all keys, use roost kv delete '' --recursive"
             )
@@ -245,19 +244,25 @@ struct KeyDelete: ClientCommand {
     }
 
     func run(with client: ConsulClient) async throws {
-        var name = KeyName(key)
-        // A single key is resolved as by `put` and `get`, so that all three mean the same key.
-        if !recursive, let clean = try? name.clean, clean != name.written {
-            name = KeyName("/" + (try await client.record(of: key)?.key ?? clean))
+        let name = KeyName(key)
+        let subject: Subject = isOfMany ? .prefix(try KeyName.prefix(key)) : .key(name.written)
+        if name.isOdd {
+            // An odd name is clear only if a transaction has stored keys under it.
+            do throws(CommandFailure) {
+                _ = try await client.oddKeys(name, isPrefix: isOfMany)
+            } catch {
+                if case .usage = error { _ = try name.exact }
+                throw error
+            }
+        } else if !prefix, let open = OpenPrefix(subject) {
+            try open.refuseNeighbours(among: await client.quiet.keys(open.name, separator: "/"))
         }
         if key.hasSuffix("*") {
             Terminal.printError("warning: * is not a wildcard; give the prefix and --recursive")
         }
-        let subject: Subject = recursive ? .prefix(name.written) : .key(name.written)
-        let doubt = NameDoubt(written: key, meant: subject.name)
-        let deletion = Deletion(of: subject, doubt: doubt, options: manner, client: client)
+        let deletion = Deletion(of: subject, options: manner, client: client)
         try await deletion.perform(json: options.json) {
-            let isDone = try await client.delete(name, isPrefix: recursive, index: cas)
+            let isDone = try await client.delete(name, isPrefix: isOfMany, index: cas)
             if options.json { try Terminal.json(["Key": key, "Result": "\(isDone)"]) }
             guard isDone else {
                 throw CommandFailure.conditionNotMet(
@@ -266,7 +271,7 @@ struct KeyDelete: ClientCommand {
             }
         }
         let folder = key.hasSuffix("/") ? key : key + "/"
-        if !recursive, await client.has(.prefix(folder)) {
+        if !isOfMany, await client.has(.prefix(folder)) {
             Terminal.printError("the keys under '\(folder)' remain; --recursive deletes them")
         }
     }

@@ -31,11 +31,15 @@ struct KeyImport: ClientCommand {
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
-        let job = try ImportJob(ImportSource(data), prefix: prefix ?? "", cleansNames: false)
-        if let prefix, !dryRun {
-            let written = prefix.hasSuffix("/") ? prefix : prefix + "/"
-            try NameDoubt(written: written, meant: job.folder)?.settle(asking: "Import the keys?")
+        if let prefix {
+            let folder = try KeyName(prefix.hasSuffix("/") ? prefix : prefix + "/").exact
+            guard !folder.isEmpty else {
+                throw CommandFailure.usage(
+                    "--prefix is empty; leave it out, or check it for an empty variable"
+                )
+            }
         }
+        let job = try ImportJob(ImportSource(data), prefix: prefix ?? "", cleansNames: false)
         let count = try await job.check(for: client)
         if !dryRun { try await job.write(count: count, to: client) }
         if options.json { return try Terminal.json([dryRun ? "Checked" : "Imported": count]) }
@@ -47,7 +51,7 @@ struct KeyImport: ClientCommand {
 package struct ImportJob {
     package let source: ImportSource
     /// The folder to import into. It is empty or ends in a slash.
-    let folder: String
+    private let folder: String
     /// Whether names with `//`, `.` or `..` are cleaned, as `consul kv import` does.
     private let cleansNames: Bool
 

@@ -3,13 +3,6 @@ import Platform
 
 /// Reads the value of a key or znode from a command's argument.
 package enum ValueSource {
-    struct Value {
-        enum Origin { case omitted, argument, input }
-
-        let bytes: Data
-        let origin: Origin
-    }
-
     /// Whether the words begin with a command that takes a value.
     package static func isTaken(by words: [String]) -> Bool {
         let commands = ["kv", "znode"].flatMap { [[$0, "put"], [$0, "set"], [$0, "create"]] }
@@ -28,16 +21,22 @@ package enum ValueSource {
         return Array(words[..<index] + words[(index + 1)...]) + ["--", words[index]]
     }
 
-    /// The value of an optional argument. Without one it is empty, even if something is piped in.
-    static func value(of argument: String?) throws(CommandFailure) -> Value {
-        if let argument {
-            let isRead = argument == "-" || argument.hasPrefix("@")
-            return Value(bytes: try bytes(of: argument), origin: isRead ? .input : .argument)
-        }
-        if PipedInput.isRedirected {
+    /// The value of a key or znode. Empty input is no value, since a failed producer leaves it.
+    static func value(of argument: String) throws(CommandFailure) -> Data {
+        let value = try bytes(of: argument)
+        guard value.isEmpty, !argument.isEmpty else { return value }
+        throw .file(
+            path: argument == "-" ? "stdin" : String(argument.dropFirst()),
+            reason: "empty, so nothing was changed; for an empty value, write ''"
+        )
+    }
+
+    /// The value of a new key or znode. Without an argument it is empty, whatever is piped in.
+    static func value(ofOptional argument: String?) throws(CommandFailure) -> Data {
+        if argument == nil, StandardInput.isRedirected {
             Terminal.printError("the value is empty; to read it from standard input, add -")
         }
-        return Value(bytes: Data(), origin: .omitted)
+        return try value(of: argument ?? "")
     }
 
     package static func bytes(of argument: String) throws(CommandFailure) -> Data {

@@ -85,9 +85,10 @@ struct LockCommand: AsyncParsableCommand {
 
     /// Runs the command under the lock, and returns the exit code.
     private func hold(_ client: ConsulClient) async throws -> Int32 {
-        let lock = LockName(try KeyName(name).clean)
-        let meant = lock.name.hasSuffix("/") ? String(lock.name.dropLast()) : lock.name
-        try NameDoubt(written: name, meant: meant)?.settle(asking: "Take lock '\(meant)'?")
+        let lock = LockName(try KeyName(name).exact)
+        guard !name.hasSuffix("/") else {
+            throw CommandFailure.ambiguous(name, meaning: String(name.dropLast()))
+        }
         if options.timeoutMilliseconds != nil, timeout == nil {
             Terminal.printError(
                 "warning: --timeout does not limit the wait for the lock; --try does"

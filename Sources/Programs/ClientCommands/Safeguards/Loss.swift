@@ -1,6 +1,5 @@
 import Foundation
 import NIOCore
-import Platform
 import RoostClient
 
 /// The rule for losses. A command that erases something that its user has not plainly named says
@@ -93,8 +92,8 @@ package struct PolicyErasure {
     package func report() { Loss.report(summary, "to undo this", command: undo) }
 }
 
-/// What a write replaces, if its user may not mean that: the name is in doubt, the new value is
-/// empty, or the key has flags and the write has none.
+/// What a write replaces, if its user may not mean that: the new value is empty, or the key has
+/// flags and the write has none.
 package struct Overwrite {
     private let loss: Loss
     /// The old value's ModifyIndex. After a restore, the history has discarded changes above it.
@@ -103,21 +102,18 @@ package struct Overwrite {
     private let byteCount: Int
     /// The flags that the write resets; 0 if it resets none.
     private let flags: UInt64
-    private let empties: Bool
     /// An undo leaves locked keys and ephemeral znodes alone.
     private let isHeld: Bool
 
     /// - Returns: nil if nothing is lost.
     init?(
         of subject: Subject,
-        by value: ValueSource.Value,
-        isNameInDoubt: Bool,
+        empties: Bool,
         locks: Bool = false,
         resetsFlags: Bool = false,
         at client: ConsulClient
     ) async {
-        let losesValue = isNameInDoubt || value.bytes.isEmpty
-        guard losesValue || resetsFlags else { return nil }
+        guard empties || resetsFlags else { return nil }
         // The write itself reports a missing right or an unreachable server.
         let index: UInt64
         let oldBytes: Int
@@ -134,7 +130,7 @@ package struct Overwrite {
             isHeld = stat.ephemeralOwner != nil
         } else {
             var reader = client.quiet
-            if !losesValue {
+            if !empties {
                 reader.givenTimeout = .milliseconds(CommandLimits.flagsReadMilliseconds)
             }
             guard let read = try? await reader.records(subject.name, isPrefix: false),
@@ -146,36 +142,20 @@ package struct Overwrite {
             flags = resetsFlags ? key.flags : 0
             isHeld = locks || key.session != nil
         }
-        byteCount = losesValue ? oldBytes : 0
+        byteCount = empties ? oldBytes : 0
         guard byteCount > 0 || flags != 0 else { return nil }
         loss = Loss(subject: subject, start: index, client: client)
-        empties = value.bytes.isEmpty && byteCount > 0
     }
 
     /// The loss of a key's value to a write that has none; nil if nothing is lost.
     package init?(emptying key: String, locks: Bool, at client: ConsulClient) async {
-        let nothing = ValueSource.Value(bytes: .init(), origin: .omitted)
-        await self.init(of: .key(key), by: nothing, isNameInDoubt: false, locks: locks, at: client)
+        await self.init(of: .key(key), empties: true, locks: locks, at: client)
     }
 
     private var size: String { "\(byteCount) byte\(byteCount == 1 ? "" : "s")" }
 
-    /// Asks before an empty value that was not written as such erases the old one.
-    func settle(_ value: ValueSource.Value) throws(CommandFailure) {
-        guard empties, value.origin != .argument else { return }
-        if value.origin == .omitted, PipedInput.isOwn,
-            PipedInput.hasData(waitMilliseconds: CommandLimits.pipedInputMilliseconds)
-        {
-            throw .usage(
-                "data is piped in, but no value is given; add - to store it, or '' to empty the key"
-            )
-        }
-        let reason = value.origin == .omitted ? "No value is given" : "The input is empty"
-        try Consent.ask("\(reason). Erase the \(size) of \(loss.subject)?")
-    }
-
     private var summary: String {
-        let value = "\(empties ? "erased" : "replaced") the \(size) of \(loss.subject)"
+        let value = "erased the \(size) of \(loss.subject)"
         guard flags != 0 else { return value }
         let reset =
             byteCount > 0 ? "\(value), and reset its flags" : "reset the flags of \(loss.subject)"

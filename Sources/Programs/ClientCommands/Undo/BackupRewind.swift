@@ -50,7 +50,6 @@ struct BackupRewind {
         let preview = sum(of: all.map(\.preview))
         var title = "Rewind \(subject) to \(source.description)"
         if parts.count > 1 { title += ", in \(parts.count) changes" }
-        await reversal.warnOfReach(of: subject, preview)
         switch try reversal.ask(preview, title: title) {
         case .nothing: try reversal.requireEffect(of: preview, on: subject)
         case .goOn: return try await write(parts, of: source)

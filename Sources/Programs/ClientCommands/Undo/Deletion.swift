@@ -4,7 +4,8 @@ import RoostClient
 struct DeletionOptions: ParsableArguments {
     static let discussion = """
         With --recursive, it prints the count and the command that undoes the deletion to standard \
-        error. If you typed it at a terminal, it first asks if the deletion cannot be undone.
+        error. If an undo could not bring all of it back, it needs --yes, or your answer at a \
+        terminal.
         """
 
     @Flag(help: "With --recursive: only list what would be deleted.") var dryRun = false
@@ -18,7 +19,6 @@ struct DeletionOptions: ParsableArguments {
 /// Tells the user what a deletion will remove, and afterwards how to bring that back.
 struct Deletion {
     private let subject: Subject
-    private let doubt: NameDoubt?
     private let options: DeletionOptions
     private let client: ConsulClient
 
@@ -43,28 +43,25 @@ struct Deletion {
         }
     }
 
-    init(of subject: Subject, doubt: NameDoubt?, options: DeletionOptions, client: ConsulClient) {
-        (self.subject, self.doubt, self.options, self.client) = (subject, doubt, options, client)
+    init(of subject: Subject, options: DeletionOptions, client: ConsulClient) {
+        (self.subject, self.options, self.client) = (subject, options, client)
     }
 
-    /// Runs `delete`, unless this is a dry run or the user declines.
+    /// Runs `delete`, unless this is a dry run or consent is missing.
     func perform(json: Bool, _ delete: () async throws -> Void) async throws {
-        doubt?.warn()
-        var forecast = await forecast()
-        let isIrreversible = warn(of: forecast)
-        guard !subject.isSingle || doubt != nil else { return try await delete() }
-        let neighbours = await NameDoubt(neighboursOf: subject, at: client)
-        neighbours?.warn()
+        let needsForecast = !subject.isSingle && !options.yes && !options.dryRun
+        var forecast = needsForecast ? try await forecast() : try? await forecast()
+        let isBeyondUndo = warn(of: forecast)
+        guard !subject.isSingle else { return try await delete() }
         if options.dryRun { return try await preview(forecast, json: json) }
         var count = await count(by: forecast)
-        let isEverything = subject == .prefix("") && count != 0
-        if isEverything { Terminal.printError("warning: an empty prefix takes all keys") }
-        let isGrave = isEverything || isIrreversible || neighbours != nil
-        if isGrave || doubt != nil && count != 0, !options.yes, Consent.isAsked(isGrave: isGrave) {
+        let isEverything = subject == .prefix("")
+        if !options.yes, isEverything || isBeyondUndo || forecast == nil && count != 0 {
             let what = (isEverything ? "ALL keys" : "\(subject)") + (count.map { " (\($0))" } ?? "")
-            try Consent.ask("Delete \(what)\(isIrreversible ? " for good" : "")?", isGrave: isGrave)
+            let end = forecast?.isUndoable == true || count == 0 ? "?" : " for good?"
+            try Consent.require("Delete \(what)\(end)")
             // Other clients may have written while the user was thinking.
-            forecast = await self.forecast()
+            forecast = try? await self.forecast()
             count = await self.count(by: forecast)
         }
         try await delete()
@@ -98,7 +95,7 @@ struct Deletion {
     }
 
     /// Prints what `roost undo` will not bring back.
-    /// - Returns: whether the deletion cannot be undone at all.
+    /// - Returns: whether there is any.
     private func warn(of forecast: Forecast?) -> Bool {
         guard let forecast, forecast.count > 0 else { return false }
         if !forecast.isUndoable {
@@ -109,7 +106,7 @@ struct Deletion {
             let share = "\(forecast.skips) of \(forecast.count)"
             Terminal.printError("warning: an undo will leave out what is \(kind): \(share)")
         }
-        return !forecast.isUndoable
+        return !forecast.isUndoable || forecast.skips > 0
     }
 
     private func preview(_ forecast: Forecast?, json: Bool) async throws {
@@ -144,10 +141,10 @@ struct Deletion {
         return paths
     }
 
-    /// Asks whether the deletion can be undone, which Consul and older servers cannot say. The
-    /// deletion itself reports a missing permission or an unreachable server.
-    private func forecast() async -> Forecast? {
-        let what = "asking whether the deletion can be undone"
+    /// Asks whether the deletion can be undone. Returns nil for Consul and older servers, which
+    /// cannot say.
+    private func forecast() async throws -> Forecast? {
+        let what = "checking the deletion of \(subject)"
         do throws(CommandFailure) {
             let query = subject.query + [("limit", "1")]
             return try await client.quiet.decoded(.get, "/v1/roost/deletion", query, what: what)
@@ -158,7 +155,7 @@ struct Deletion {
                 let reason = "your credentials may not read all of it"
                 return Forecast(count: 1, isUndoable: false, reason: reason)
             }
-            if error.isTransient, error.status != nil { Terminal.printError("warning: \(error)") }
+            guard error.status == 404 else { throw ZnodeClient.advised(error) }
             return nil
         }
     }
@@ -174,27 +171,30 @@ package enum UnaskedDeletion {
         _ delete: () async throws -> Result
     ) async rethrows -> Result {
         let subject = Subject.prefix(prefix)
-        let neighbours = await NameDoubt(neighboursOf: subject, at: client)
-        guard prefix.isEmpty || neighbours != nil else { return try await delete() }
-        let deletion = Deletion(of: subject, doubt: nil, options: DeletionOptions(), client: client)
-        return try await deletion.performUnasked(neighbours: neighbours, delete)
+        var warning = prefix.isEmpty ? "an empty prefix takes all keys" : nil
+        if let open = OpenPrefix(subject),
+            let names = try? await client.quiet.keys(prefix, separator: "/"),
+            names.contains(prefix + "/"), let other = names.first(where: open.isNeighbour)
+        {
+            warning =
+                "this also takes keys such as '\(other)'; for the folder alone, write '\(prefix)/'"
+        }
+        guard let warning else { return try await delete() }
+        let deletion = Deletion(of: subject, options: DeletionOptions(), client: client)
+        return try await deletion.performUnasked(warning: warning, delete)
     }
 }
 
 extension Deletion {
     fileprivate func performUnasked<Result>(
-        neighbours: NameDoubt?,
+        warning: String,
         _ delete: () async throws -> Result
     ) async rethrows -> Result {
-        let forecast = await forecast()
+        let forecast = try? await forecast()
         let count = await count(by: forecast)
         let result = try await delete()
         guard count != 0 else { return result }
-        if let neighbours {
-            neighbours.warn()
-        } else {
-            Terminal.printError("warning: an empty prefix takes all keys")
-        }
+        Terminal.printError("warning: \(warning)")
         _ = warn(of: forecast)
         await report(expecting: count, forecast)
         return result

@@ -5,6 +5,8 @@ struct Reversal {
     let client: ConsulClient
     var options: ReversalOptions
     let json: Bool
+    /// The prefix of a rewind, if it must take no neighbours.
+    var openPrefix: OpenPrefix?
 
     /// The user's answer to a preview.
     enum Answer {
@@ -45,13 +47,12 @@ struct Reversal {
         let isEmpty = preview.count + preview.skips == 0
         let earlier = "if the mistake is change \(preview.to) or older, rewind to before it"
         if isEmpty, !subject.name.isEmpty, await client.lacks(subject) {
-            var other = subject.isZnode ? "for keys leave --znode out" : "for znodes use --znode"
-            if !subject.isZnode, subject.name.hasPrefix("/") { other += ", or omit the slash" }
+            let other = subject.isZnode ? "for keys leave --znode out" : "for znodes use --znode"
             throw CommandFailure.conditionNotMet(
                 "there is no \(subject), and there was none then; \(earlier); \(other)"
             )
         }
-        await warnOfReach(of: subject, preview)
+        try await refuseNeighbours(changedAfter: preview.to)
         await warn(of: point, subject, preview)
         switch try ask(preview, title: title) {
         case .nothing: try requireEffect(of: preview, on: subject)
@@ -102,11 +103,14 @@ struct Reversal {
             return .nothing
         }
         if options.yes { return .goOn }
-        let canKeep = preview.writers != nil && preview.creates > 0 && !json && Consent.isPossible
+        // JSON has no preview to agree to.
+        guard !json else { throw Consent.refusal(of: "Go on?") }
+        let canKeep = preview.writers != nil && preview.creates > 0
         if canKeep, Consent.agrees(to: "Keep their changes, and only bring back what is gone?") {
             return .onlyMissing
         }
-        try Consent.require(for: "\(title): \(preview.summary)", mayAsk: !json)
+        let summary = "\(title): \(preview.summary)"
+        try Consent.require("Go on?", preview: Terminal.isOutput ? [] : [summary])
         return .goOn
     }
 

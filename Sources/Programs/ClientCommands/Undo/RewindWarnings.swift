@@ -1,23 +1,17 @@
 import Moments
 import RoostClient
 
-/// Warnings of a rewind that may do more than its words say.
+/// Checks of a rewind that may do more than its words say.
 extension Reversal {
-    /// Warns if the prefix takes more than a folder. The preview may end before it shows that.
-    func warnOfReach(of subject: Subject, _ preview: ReversalReport) async {
-        guard preview.count > 0 else { return }
-        if subject == .prefix("") { Terminal.printError("warning: '' takes ALL keys") }
-        var known = preview.items.map(\.name)
-        if case .prefix(let name) = subject, !name.isEmpty, !name.hasSuffix("/") {
-            // Deleted neighbours come back too. The newest changes show them, unless they are many.
-            let history = HistoryClient(client: client.quiet, subject: subject)
-            _ = try? await history.scan { change in
-                guard change.index > preview.to else { return false }
-                known += change.key.map { [$0] } ?? []
-                return known.count < CommandLimits.pageItemsMax
-            }
+    /// Throws if a neighbour of the prefix was changed. A deleted one would come back.
+    func refuseNeighbours(changedAfter index: UInt64) async throws {
+        guard let openPrefix else { return }
+        let history = HistoryClient(client: client.quiet, subject: .prefix(openPrefix.name))
+        try await history.scan { change in
+            guard change.index > index else { return false }
+            try openPrefix.refuseNeighbours(among: change.key.map { [$0] } ?? [])
+            return true
         }
-        await NameDoubt(neighboursOf: subject, known: known, at: client)?.warn()
     }
 
     /// Warns if the moment may not be the one that the user means.

@@ -44,12 +44,11 @@ package struct RewindOptions: ParsableArguments {
     @Flag(help: "NAME is the path of a ZooKeeper znode.") var znode = false
     @Flag(
         name: .recursive,
-        help: "All keys that begin with NAME. A znode is always rewound with all below it."
+        help: "The folder NAME with all its keys. A znode is always rewound with all below it."
     )
     var recursive = false
     @Flag(help: .hidden) var key = false
-    /// The older form of `NAME --recursive`.
-    @Option(help: .hidden) var prefix: String?
+    @Flag(help: "All keys that begin with NAME, also in other folders.") var prefix = false
     @OptionGroup var manner: ReversalOptions
     @OptionGroup var options: ClientOptions
 
@@ -58,21 +57,22 @@ package struct RewindOptions: ParsableArguments {
     package var name: String { subject.name }
     package var isOfZnodes: Bool { subject.isZnode }
 
+    /// The prefix, if the user must say whether its neighbours are meant.
+    package var openPrefix: OpenPrefix? { prefix ? nil : OpenPrefix(subject) }
+
     private var subject: Subject {
-        let name = written ?? prefix ?? ""
-        return znode ? .subtree(ZnodePath(argument: name).text) : .prefix(name)
+        let name = written ?? ""
+        return znode ? .subtree(ZnodePath(argument: name).text) : .prefix(KeyName(name).written)
     }
 
-    private var doubt: NameDoubt? { NameDoubt(written: written ?? prefix ?? "", meant: name) }
-
     package func validate() throws {
-        guard (prefix == nil) != (written == nil), !znode || prefix == nil && !key else {
-            throw ValidationError("give either PREFIX --recursive for keys, or --znode PATH")
+        guard written != nil, !znode || !prefix && !key else {
+            throw ValidationError("give either FOLDER/ --recursive for keys, or --znode PATH")
         }
         if znode { return try ZnodePath(argument: written ?? "").validate() }
-        guard recursive || prefix != nil else {
+        guard recursive || prefix else {
             throw ValidationError(
-                "add --recursive for all keys that begin with this, or --znode for a znode; "
+                "add --recursive for a folder of keys, or --znode for a znode; "
                     + "roost history --restore rewinds a single key"
             )
         }
@@ -83,23 +83,28 @@ package struct RewindOptions: ParsableArguments {
         let reader = MomentReader()
         let moment = try reader.pastPoint(to, option: "--to")
         if let text = reader.explanation(of: to, as: moment) { Terminal.printError(text) }
-        doubt?.warn()
-        try await options.perform { client in
-            let reversal = Reversal(client: client, options: manner, json: options.json)
-            try await reversal.rewind(subject, to: moment)
-        }
+        try await perform { try await $0.rewind(subject, to: moment) }
     }
 
     /// Rewinds to a backup; see `BackupRewind.run`.
     package func rewind(probingWith empty: [UInt8], to open: () throws -> RewindSource) async throws
     {
-        doubt?.warn()
+        try await perform {
+            try await BackupRewind(reversal: $0, subject: subject).run(empty: empty, open: open)
+        }
+    }
+
+    /// Runs a rewind, unless its name is ambiguous.
+    private func perform(_ rewind: (Reversal) async throws -> Void) async throws {
         try await options.perform { client in
-            let reversal = Reversal(client: client, options: manner, json: options.json)
-            try await BackupRewind(reversal: reversal, subject: subject).run(
-                empty: empty,
-                open: open
-            )
+            let name = written ?? ""
+            _ = try znode ? ZnodePath(argument: name).exact : KeyName.prefix(name)
+            if let open = openPrefix, !KeyName(name).isOdd {
+                try open.refuseNeighbours(among: await client.quiet.keys(name, separator: "/"))
+            }
+            var reversal = Reversal(client: client, options: manner, json: options.json)
+            reversal.openPrefix = openPrefix
+            try await rewind(reversal)
         }
     }
 }

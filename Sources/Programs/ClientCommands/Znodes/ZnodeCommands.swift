@@ -180,7 +180,8 @@ struct ZnodeSet: ClientCommand {
         commandName: "set",
         abstract: "Set the data of an existing znode.",
         discussion: """
-            DATA is text, @FILE to read a file, or - to read stdin.
+            DATA is text, @FILE to read a file, or - to read stdin. An empty file or input is \
+            refused; for empty data, write ''.
 
             Exit code 1: znode not found, or condition (--if-version, --cas) not met.
 
@@ -199,15 +200,11 @@ struct ZnodeSet: ClientCommand {
     func validate() throws { try path.validate() }
 
     func run(with client: ConsulClient) async throws {
-        let (subject, doubt) = (Subject.znode(path.text), NameDoubt(path))
-        try doubt?.settle(asking: "Set \(subject)?")
-        let value = try ValueSource.value(of: data)
-        let overwrite =
-            await Overwrite(of: subject, by: value, isNameInDoubt: doubt != nil, at: client)
-        try overwrite?.settle(value)
+        let (subject, value) = (Subject.znode(try path.exact), try ValueSource.value(of: data))
+        let overwrite = await Overwrite(of: subject, empties: value.isEmpty, at: client)
         let write = APIRequest.setZnode(
             path.text,
-            data: value.bytes,
+            data: value,
             ifVersion: conditions.ifVersion,
             ifIndex: conditions.cas
         )
@@ -260,11 +257,10 @@ struct ZnodeCreate: ClientCommand {
             Terminal.printError("warning: \(warning)")
         }
         // A sequential path keeps a trailing slash: the number is then the znode's whole name.
-        let path = sequential ? path : ZnodePath(argument: path).text
-        try NameDoubt(written: self.path, meant: path)?.settle(asking: "Create znode \(path)?")
+        let path = sequential ? path : try ZnodePath(argument: path).exact
         let write = APIRequest.createZnode(
             path,
-            data: try ValueSource.value(of: data).bytes,
+            data: try ValueSource.value(ofOptional: data),
             acl: acl,
             withParents: parents,
             isSequential: sequential
@@ -320,13 +316,8 @@ struct ZnodeDelete: ClientCommand {
     }
 
     func run(with client: ConsulClient) async throws {
-        let subject: Subject = recursive ? .subtree(path.text) : .znode(path.text)
-        let deletion = Deletion(
-            of: subject,
-            doubt: NameDoubt(path),
-            options: manner,
-            client: client
-        )
+        let subject: Subject = recursive ? .subtree(try path.exact) : .znode(try path.exact)
+        let deletion = Deletion(of: subject, options: manner, client: client)
         try await deletion.perform(json: options.json) {
             let znodes = ZnodeClient(client: client)
             if recursive {

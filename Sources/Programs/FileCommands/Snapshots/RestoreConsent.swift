@@ -7,10 +7,10 @@ import Import
 import Moments
 import RoostClient
 
-/// Shows what a restore into a running cluster discards, and asks for consent, except in scripts.
+/// Shows what a restore into a running cluster discards, and asks for consent.
 struct RestoreConsent: ParsableArguments {
     @Flag(help: "Only show what would be lost.") var dryRun = false
-    @Flag(name: [.short, .long], help: "Do not ask at a terminal.") var yes = false
+    @Flag(name: [.short, .long], help: "Do not ask; needed without a terminal.") var yes = false
 
     /// - Parameters:
     ///   - name: the snapshot as the user named it.
@@ -23,9 +23,7 @@ struct RestoreConsent: ParsableArguments {
         by client: ConsulClient,
         asJSON: Bool
     ) async throws -> Bool {
-        // Where no shell shows that a person is there, a redirected output is a sign of a script.
-        let isGrave = Terminal.isOutput
-        guard dryRun || !yes && Consent.isAsked(isGrave: isGrave) else { return true }
+        guard dryRun || !yes else { return true }
         try await Self.requireRight(at: client)
         var preview = Preview(file: name, address: client.address)
         if let state {
@@ -36,7 +34,7 @@ struct RestoreConsent: ParsableArguments {
         }
         preview.currentCounts = try await Self.counts(at: client)
         guard dryRun else {
-            try Consent.ask("Go on?", preview: preview.lines, isGrave: isGrave)
+            try Consent.require("Go on?", preview: preview.lines)
             return true
         }
         if asJSON { try Terminal.json(preview) } else { preview.lines.forEach(Terminal.line) }

@@ -26,7 +26,9 @@ struct RewindCommand: AsyncParsableCommand {
             A very large folder of keys is then restored by several changes.
 
             If one of the listed keys or znodes changes before you confirm, nothing is rewound; \
-            --yes overwrites such a change. Locks and ephemeral znodes are left alone.
+            --yes overwrites such a change. Locks and ephemeral znodes are left alone. \
+            app --recursive is refused if it would take apple too: write app/ for the folder, or \
+            --prefix app for both.
 
             Exit code 1: refused, or not confirmed.
 
@@ -69,6 +71,7 @@ struct RewindCommand: AsyncParsableCommand {
             let (state, time) = try open(from)
             let index = state.machine.summary.clientIndex
             let text = "index \(index) (\(TimeText.text(milliseconds: time))) of \(from)"
+            try refuseNeighbours(in: state, named: text)
             return RewindSource(text) { start, bytesMax in
                 let excerpt = try cut(state, named: text, from: start, bytesMax: bytesMax)
                 return (excerpt.bytes, excerpt.head.end)
@@ -87,6 +90,23 @@ struct RewindCommand: AsyncParsableCommand {
                 return (try ReplayedState(unpacking: file, in: place), try file.describe().time)
             }
         }
+    }
+
+    /// Throws if the backup has a neighbour of the prefix, which would come back.
+    private func refuseNeighbours(in state: ReplayedState, named source: String) throws {
+        guard let prefix = options.openPrefix else { return }
+        let name = Array(prefix.name.utf8)
+        var found: [String] = []
+        try SnapshotFile.naming(source) {
+            try state.read { view in
+                try view.forEachKeyUnordered(prefix: name.rawSpan) { entry in
+                    let key = ByteString(copying: entry.key).text
+                    if prefix.isNeighbour(key) { found.append(key) }
+                    return found.isEmpty
+                }
+            }
+        }
+        try prefix.refuseNeighbours(among: found)
     }
 
     private func cut(
