@@ -133,6 +133,8 @@ public struct AuthorizationRequest: Equatable, Sendable {
         case ("read", _): return AccessRight(resource, .read, on: name)
         case ("write", _): return AccessRight(resource, .write, on: name)
         case ("list", .key): return AccessRight(.key, .list, on: name)
+        // Consul lacks this one.
+        case ("read-prefix", .key): return AccessRight(.key, .read, below: segment)
         case ("write-prefix", .key): return AccessRight(.key, .write, below: segment)
         default:
             throw DecodeError("Invalid access level for \(resource.rawValue) resource: \(access)")

@@ -3,6 +3,7 @@ import AsyncHTTPClient
 import Bytes
 import ConsulProtocol
 import Foundation
+import LogCommands
 import RoostClient
 
 package struct KeyExport: AsyncParsableCommand {
@@ -12,7 +13,10 @@ package struct KeyExport: AsyncParsableCommand {
         discussion: """
             Prints name, flags and value (base64) of the keys under the prefix, as they were at \
             one moment. Sessions, indexes and znodes are not exported; roost snapshot save keeps \
-            everything. Warns if the token may not read some keys.
+            everything.
+
+            Exit code 1: the token may not read all keys under the prefix, or the name of one is \
+            not UTF-8. The output is then no export that an import would take.
 
             EXAMPLES
               roost kv export >keys.json
@@ -28,27 +32,45 @@ package struct KeyExport: AsyncParsableCommand {
     package init() {}
 
     package func run() async throws {
-        try await options.perform { try await write(from: $0, warnsOfNone: true) }
+        try await options.perform { try await write(from: $0, mustBeWhole: true) }
     }
 
-    package func write(from given: ConsulClient, warnsOfNone: Bool) async throws {
+    /// - Parameter mustBeWhole: whether a missing key is an error. `consul` only warns of it.
+    package func write(from given: ConsulClient, mustBeWhole: Bool) async throws {
         var (client, writer) = (given, KeyExportWriter())
         _ = try KeyName(prefix).clean
         // An export may serve as a backup, so a wrong address or ACLs must not empty it silently.
         client.inquiry = client.inquiry ?? Inquiry()
-        if let response = try await open(client) {
-            try await copy(response, from: client, to: &writer)
-        } else if warnsOfNone {
-            Terminal.printError(
-                "warning: no keys under '\(prefix)', or none that the token may read"
-            )
+        let response = try await open(client)
+        if let reason = await hidingReason(at: client, mayAsk: mustBeWhole) {
+            if mustBeWhole { throw CommandFailure.conditionNotMet("\(what) failed: \(reason)") }
+            Terminal.printError("warning: \(reason)")
         }
-        if client.inquiry?.evidence.isFiltered == true {
-            Terminal.printError("warning: keys that the token may not read are left out")
-        } else if client.inquiry?.evidence.deniesByDefault == true, !client.hasToken {
-            Terminal.printError("warning: \(ConsulClient.tokenHint)")
+        if let response {
+            let doubtful = try await copy(response, from: client, to: &writer)
+            try await check(doubtful, at: mustBeWhole ? client : nil)
+        } else if mustBeWhole {
+            Terminal.printError("warning: no keys under '\(prefix)'")
         }
         print(writer.end)
+    }
+
+    /// Why the response may lack keys; nil if it has all.
+    private func hidingReason(at client: ConsulClient, mayAsk: Bool) async -> String? {
+        guard let evidence = client.inquiry?.evidence else { return nil }
+        guard !evidence.isFiltered else {
+            return "keys that the token may not read are left out; give a token that may read "
+                + "all, or a narrower prefix"
+        }
+        guard !client.hasToken else { return nil }
+        // Servers do not tell the anonymous token what they leave out, so its rights decide.
+        let segment = KeyName(prefix).prefixOfBothForms
+        let question = ["Resource": "key", "Access": "read-prefix", "Segment": segment]
+        guard mayAsk, let right = try? await client.quiet.explain(question) else {
+            return evidence.deniesByDefault ? ConsulClient.tokenHint : nil
+        }
+        let isAnonymous = right.accessor == TokenDefinition.anonymous.text
+        return isAnonymous && !right.isAllowed ? ConsulClient.tokenHint : nil
     }
 
     private var what: String { "exporting '\(prefix)'" }
@@ -64,22 +86,25 @@ package struct KeyExport: AsyncParsableCommand {
         }
     }
 
+    /// - Returns: the names with U+FFFD, by which the server replaces invalid bytes in JSON.
     private func copy(
         _ response: HTTPClientResponse,
         from client: ConsulClient,
         to writer: inout KeyExportWriter
-    ) async throws {
+    ) async throws -> [ByteString] {
         let progress = TransferProgress("exported", of: response.byteCount)
         defer { progress.end() }
         var reader = KeyExportReader()
-        var byteCount = 0
+        var (byteCount, doubtful) = (0, [ByteString]())
         let name = KeyName(prefix)
         do {
             try await client.read(response) { piece in
                 let entries = try reader.read(piece).filter {
                     name.isPrefixInEitherForm(of: $0.key.bytes)
                 }
-                entries.forEach(warnIfRenamed)
+                doubtful += entries.map(\.key).filter {
+                    $0.text.unicodeScalars.contains("\u{fffd}")
+                }
                 print(writer.text(of: entries))
                 byteCount += piece.count
                 if !Terminal.isOutput { progress.update(byteCount) }
@@ -89,13 +114,28 @@ package struct KeyExport: AsyncParsableCommand {
         } catch let error as KeyExportError {
             throw CommandFailure.unexpectedResponse("\(error)", what: what)
         }
+        return doubtful
     }
 
-    /// Warns of a name that may not be UTF-8. The server replaces invalid bytes with U+FFFD in
-    /// JSON.
-    private func warnIfRenamed(_ entry: ExportedKey) {
-        guard entry.key.text.unicodeScalars.contains("\u{fffd}") else { return }
-        Terminal.printError("warning: if '\(entry.key)' is not UTF-8, the export changes its name")
+    /// Throws unless each name is that of one key. Without a client to ask, only warns.
+    private func check(_ doubtful: [ByteString], at client: ConsulClient?) async throws {
+        var seen: Set<ByteString> = []
+        for name in doubtful {
+            guard let client else {
+                Terminal.printError(
+                    "warning: if '\(name)' is not UTF-8, the export changes its name"
+                )
+                continue
+            }
+            let get = KeyOperation(verb: "get", key: name.text)
+            if seen.insert(name).inserted, try await client.transact([get], what: what) != nil {
+                continue
+            }
+            throw CommandFailure.conditionNotMet(
+                "\(what) failed: the name '\(name)' is not UTF-8, which JSON cannot hold; rename "
+                    + "that key, or use roost snapshot save"
+            )
+        }
     }
 
     private func print(_ text: [UInt8]) {

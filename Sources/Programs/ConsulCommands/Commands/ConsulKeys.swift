@@ -55,7 +55,7 @@ enum ConsulKeys {
             var export = KeyExport()
             export.prefix = call.arguments.first ?? ""
             try await call.perform(or: "Error querying Consul agent") {
-                try await export.write(from: $0, warnsOfNone: false)
+                try await export.write(from: $0, mustBeWhole: false)
             }
         },
         ConsulCommand(
