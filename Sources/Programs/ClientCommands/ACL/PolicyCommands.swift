@@ -79,11 +79,14 @@ struct RulesArgument: ExpressibleByArgument {
     /// Where the rules come from, for error messages that name a line of them.
     var origin: String { file.map { " from \($0)" } ?? "" }
 
-    func text() throws(CommandFailure) -> String {
+    static var forceHelp: ArgumentHelp { "Store rules that seem mistaken, such as unknown ones." }
+
+    /// Refuses a rule that does not do what it seems to: a misspelled `deny` would deny nothing.
+    func text(isForced: Bool) throws(CommandFailure) -> String {
         let text = try read()
-        // Only warn here. Errors are left to the server, whose version decides what is valid.
-        if let warning = (try? PolicyParser(ByteString(text)))?.warning {
-            Terminal.printError("warning: \(warning)")
+        // Errors are left to the server, whose version decides what is valid.
+        if !isForced, let warning = (try? PolicyParser(ByteString(text)))?.warning {
+            throw .usage("\(warning); nothing was changed. If you mean this rule, add --force")
         }
         return text
     }
@@ -126,6 +129,7 @@ struct PolicyCreate: ClientCommand {
 
     @Argument(help: "Letters, digits, - and _.") var name: String
     @Option(help: RulesArgument.help) var rules: RulesArgument
+    @Flag(help: RulesArgument.forceHelp) var force = false
     @Option(help: "Description.") var description = ""
     @Option(help: "Apply only in this datacenter. Repeatable.") var datacenter: [String] = []
     @OptionGroup var options: ClientOptions
@@ -136,7 +140,7 @@ struct PolicyCreate: ClientCommand {
         let policy = PolicyDescription(
             name: name,
             description: description,
-            rules: try rules.text(),
+            rules: try rules.text(isForced: force),
             datacenters: datacenter
         )
         try await client.put(policy, what: "creating policy '\(name)'\(rules.origin)")
@@ -208,6 +212,7 @@ struct PolicyUpdate: ClientCommand {
 
     @Argument(help: "Name or ID.") var policy: String
     @Option(help: RulesArgument.help) var rules: RulesArgument?
+    @Flag(help: RulesArgument.forceHelp) var force = false
     @Option(help: "New name.") var name: String?
     @Option(help: "Description.") var description: String?
     @Option(help: "Apply only in this datacenter. Repeatable.") var datacenter: [String] = []
@@ -223,7 +228,7 @@ struct PolicyUpdate: ClientCommand {
     }
 
     func run(with client: ConsulClient) async throws {
-        let text = try rules?.text()
+        let text = try rules?.text(isForced: force)
         let found = try await client.find(PolicyDescription.self, policy)
         let erasure = PolicyErasure(
             ofPolicy: found.id,
@@ -231,7 +236,9 @@ struct PolicyUpdate: ClientCommand {
             from: PolicyErasure.Fields(rules: found.rules),
             to: PolicyErasure.Fields(rules: text)
         )
-        if erasure != nil, !yes { try Consent.require("Erase all rules of policy '\(found.name)'?") }
+        if erasure != nil, !yes {
+            try Consent.require("Erase all rules of policy '\(found.name)'?")
+        }
         let what = "updating policy '\(policy)'\(rules?.origin ?? "")"
         let stored = try await client.update(found, what: what) { changed in
             changed.rules = text ?? changed.rules

@@ -67,7 +67,7 @@ package struct PolicyErasure {
     package init?(ofPolicy id: String, named name: String, from old: Fields, to new: Fields) {
         var lost: [(what: String, options: [String])] = []
         if new.rules == "", let rules = old.rules, !rules.isEmpty {
-            lost.append(("all rules", ["--rules=\(SoughtName.quoted(lines: rules))"]))
+            lost.append(("all rules", ["--force", "--rules=\(SoughtName.quoted(lines: rules))"]))
         }
         if new.description == "", let text = old.description, !text.isEmpty {
             lost.append(("the description", ["--description=\(SoughtName.quoted(lines: text))"]))
