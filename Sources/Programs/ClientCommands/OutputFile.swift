@@ -32,6 +32,13 @@ package struct OutputFile {
         ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].contains(path)
     }
 
+    /// Throws if the path cannot become a file, so that no long transfer ends in that error.
+    package func requireNoDirectory() throws(CommandFailure) {
+        let type = (try? FileManager.default.attributesOfItem(atPath: path))?[.type]
+        guard path.hasSuffix("/") || type as? FileAttributeType == .typeDirectory else { return }
+        throw .file(path: path, reason: "is a directory; give the name of a file in it")
+    }
+
     /// A new path for a draft: beside the file, or in the temporary directory for a pipe.
     package func draft() -> String {
         let temporary = FileSystem.temporaryDirectory() + "/roost"

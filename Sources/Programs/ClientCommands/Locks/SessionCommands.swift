@@ -42,6 +42,14 @@ struct SessionRecord: Codable {
         case modifyIndex = "ModifyIndex"
     }
 
+    @Sendable fileprivate static func id(in argument: String) throws -> String {
+        guard argument.hasPrefix("0x") else { return argument }
+        throw ValidationError(
+            "this is a session of ZooKeeper, which ends when its client closes it or stays away; "
+                + "roost session list shows those of Consul's API"
+        )
+    }
+
     static func show(_ sessions: [SessionRecord], asJSON: Bool) throws {
         if asJSON { return try sessions.forEach { try Terminal.json($0) } }
         guard !sessions.isEmpty else { return }
@@ -132,7 +140,7 @@ struct SessionInfo: ClientCommand {
             """
     )
 
-    @Argument(help: "Session ID.") var id: String
+    @Argument(help: "Session ID.", transform: SessionRecord.id(in:)) var id: String
     @OptionGroup var options: ReadOptions
 
     func run(with client: ConsulClient) async throws {
@@ -154,7 +162,7 @@ struct SessionRenew: ClientCommand {
             """
     )
 
-    @Argument(help: "Session ID.") var id: String
+    @Argument(help: "Session ID.", transform: SessionRecord.id(in:)) var id: String
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
@@ -180,7 +188,7 @@ struct SessionDestroy: ClientCommand {
             """
     )
 
-    @Argument(help: "Session ID.") var id: String
+    @Argument(help: "Session ID.", transform: SessionRecord.id(in:)) var id: String
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {

@@ -39,6 +39,7 @@ struct DebugCommand: ClientCommand {
         // tar would take a colon in the file's name for a remote host.
         let name = "roost-debug-" + Date().formatted(.iso8601).replacing(":", with: "-")
         let output = OutputFile(file == "-" ? "/dev/stdout" : file ?? "\(name).tar.gz")
+        try output.requireNoDirectory()
         let report = try await BugReport.collect(from: client, as: name)
         try write(report.folder, to: output)
         for reason in report.missing { Terminal.printError(reason) }

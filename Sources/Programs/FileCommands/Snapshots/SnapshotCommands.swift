@@ -92,6 +92,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
             of output: OutputFile,
             _ fill: (_ path: String) async throws -> Made
         ) async throws -> Made {
+            try output.requireNoDirectory()
             let draft = output.draft()
             SignalCleanup.enable()
             let cleanup = try SignalCleanup { try FileSystem.remove(draft) }
