@@ -2,10 +2,7 @@
 
 import base64
 import json
-import os
-import pty
 import re
-import shlex
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +12,7 @@ import requests
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 from harness.common.agent_rights import ROOT, agent_of, server  # noqa: F401
 from harness.common.browsing import call, kazoo, new_session  # noqa: F401
+from harness.common.command_line import answered
 from harness.waiting import eventually
 from harness.common.undo import command, keys, printed, put, roost, token_with
 
@@ -181,7 +179,7 @@ def test_a_restore_is_a_gap_and_shows_in_the_history_of_a_key(server, tmp_path):
     saved = newest(server, key="app/mode")["Index"]
     assert roost(server, "snapshot", "save", tmp_path / "file").returncode == 0
     put(server, "app/mode", "later")
-    assert roost(server, "snapshot", "restore", tmp_path / "file").returncode == 0
+    assert roost(server, "snapshot", "restore", tmp_path / "file", "--yes").returncode == 0
     for values in (["later", "saved"], ["after", "later", "saved"]):
         page = call(server, "GET", "roost/history", None, ROOT, key="app/mode").json()
         assert [base64.b64decode(item["Value"]).decode() for item in page["Items"]] == values
@@ -221,20 +219,15 @@ def test_the_command_shows_the_difference_and_asks(server):  # noqa: F811
     looked, unasked = roost(server, "undo", index, "--dry-run"), roost(server, "undo", index)
     assert (looked.returncode, looked.stdout) == (0, shown)
     assert (unasked.returncode, unasked.stdout) == (1, shown) and "--yes" in unasked.stderr
-    for answer, code, value in ((b"n\n", 1, "fast"), (b"y\n", 0, "safe")):
-        ours, theirs = pty.openpty()
-        os.write(ours, answer)
-        asked = subprocess.run(command(server, "undo", index), stdin=theirs, stdout=theirs, timeout=120)
-        assert asked.returncode == code
-        os.close(ours)
-        os.close(theirs)
+    for answer, code, value in (("n", 1, "fast"), ("y", 0, "safe")):
+        assert answered(command(server, "undo", index), server, answer)[0] == code
         assert keys(server, "app/") == {"app/mode": (value, 0)}
     again = roost(server, "undo", index, "--yes")
     assert again.returncode == 1 and "'app/mode': changed again" in again.stderr
     rewound = json.loads(roost(server, "rewind", "--prefix", "app/", "--to", index, "--yes", "--json").stdout)
     assert (rewound["Updates"], keys(server, "app/")) == (1, {"app/mode": ("fast", 0)})
-    mistaken = roost(server, "rewind", "--prefix", "/app/", "--to", 1, "--yes")
-    assert (mistaken.returncode, keys(server, "app/")) == (1, {"app/mode": ("fast", 0)}) and "slash" in mistaken.stderr
+    mistaken = roost(server, "rewind", "--prefix", "/apps/", "--to", 1, "--yes")
+    assert (mistaken.returncode, keys(server, "app/")) == (1, {"app/mode": ("fast", 0)}) and "znode" in mistaken.stderr
     for moment in ("25:00", "2999-01-01 10:00", "soon"):
         assert roost(server, "rewind", "--prefix", "app/", "--to", moment).returncode == 64
 
@@ -335,24 +328,22 @@ def test_a_restore_that_cannot_rewind_writes_into_no_container(server, kazoo, tm
     client = kazoo(server)
     assert roost(server, "snapshot", "save", tmp_path / "file").returncode == 0
     version = client.create("/a", b"settings", include_data=True)[1].mzxid
-    printed(server, "snapshot", "restore", tmp_path / "file")
+    printed(server, "snapshot", "restore", tmp_path / "file", "--yes")
     assert call(server, "POST", "roost/znode", {"Data": "", "ZnodeKind": "container"}, ROOT, path="/a").ok
     result = roost(server, "history", "/a", "--znode", "--restore", version)
     assert result.returncode == 1 and "would vanish" in result.stderr
 
 
-def test_a_deletion_that_cannot_be_undone_asks_a_person_and_warns_a_script(launch):
+def test_a_deletion_that_cannot_be_undone_needs_consent(launch):
     process = launch(arguments=["--history-megabytes", "0"])
-    deletion = shlex.join(map(str, command(process, "kv", "delete", "app/", "--recursive")))
-    for script, code in ((f"exec {deletion}", 1), (f"exec {deletion} --yes", 0), (f"{deletion}; exit $?", 0)):
+    deletion = ("kv", "delete", "app/", "--recursive")
+    for words, code in ((), 1), (("--yes",), 0):
         put(process, "app/a", "1")
-        ours, theirs = pty.openpty()
-        os.write(ours, b"n\n")
-        result = subprocess.run(["setsid", "--ctty", "--wait", "sh", "-c", script], stdin=theirs, stdout=theirs,
-                                stderr=subprocess.PIPE, text=True, timeout=120)
-        os.close(ours)
-        os.close(theirs)
+        result = roost(process, *deletion, *words)
         assert (result.returncode, len(keys(process, "app/"))) == (code, code) and "cannot be undone" in result.stderr
+    put(process, "app/a", "1")
+    code, shown = answered(command(process, *deletion), process, "y")
+    assert code == 0 and "for good?" in shown
     assert roost(process, "kv", "delete", "app/", "--recursive").stderr == "roost: deleted 0 keys\n"
     printed(process, "znode", "create", "/a")
     result = roost(process, "znode", "delete", "/a")

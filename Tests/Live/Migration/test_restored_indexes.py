@@ -83,7 +83,7 @@ def test_each_kind_of_object_gets_a_higher_index_that_queries_wait_at(launch, tm
         roost(server, "snapshot", "restore", file, "--data-dir", tmp_path / "new", "--first-index", 10**6)
         server = launch(data=tmp_path / "new", arguments=SECURED)
     else:
-        roost(server, "snapshot", "restore", file, "--address", server.http)
+        roost(server, "snapshot", "restore", file, "--yes", "--address", server.http)
     assert [path for path in paths if body_index(server, path) <= replaced[path]] == []
     assert spinning(server, [*paths, "kv/same", f"session/info/{session}", "session/list"]) == []
     read = demand(server, "PUT", "txn", json=[{"KV": {"Verb": "get", "Key": "same"}}]).json()
@@ -111,7 +111,7 @@ def test_a_znode_that_goes_back_gets_a_higher_zxid(launch, tmp_path):
         client.create("/mode", b"old")
         save(server, file)
         replaced = client.set("/mode", b"new")
-        roost(server, "snapshot", "restore", file, "--address", server.http)
+        roost(server, "snapshot", "restore", file, "--yes", "--address", server.http)
         data, stat = client.retry(client.get, "/mode")
         assert (data, stat.version) == (b"old", 0) and stat.mzxid > replaced.mzxid
         assert client.retry(client.exists, "/same") == same

@@ -2,9 +2,6 @@
 
 import base64
 import json
-import os
-import pty
-import shlex
 import subprocess
 from datetime import datetime, timezone
 from pathlib import Path
@@ -12,6 +9,7 @@ from pathlib import Path
 import pytest
 from harness.common.agent_rights import DENYING, ROOT, agent_of, server, start_server  # noqa: F401
 from harness.common.browsing import call, kazoo  # noqa: F401
+from harness.common.command_line import answered
 from harness.common.undo import command, keys, printed, put, roost, token_with
 from harness.waiting import eventually
 
@@ -84,7 +82,7 @@ def test_a_large_folder_returns_in_parts_for_who_may_write_all_of_it(server, age
     assert inspected(server, "diff", file, file).returncode == 0
 
 
-def test_a_typed_restore_asks_and_a_script_does_not(server, tmp_path) -> None:  # noqa: F811
+def test_a_typed_restore_asks_and_a_script_needs_its_flag(server, tmp_path) -> None:  # noqa: F811
     file = tmp_path / "old.snap"
     printed(server, "snapshot", "save", file)
     put(server, "a", "1")
@@ -94,16 +92,9 @@ def test_a_typed_restore_asks_and_a_script_does_not(server, tmp_path) -> None:  
     denied = subprocess.run([*command(server, "snapshot", "restore", file, "--dry-run")[:-1], token],
                             capture_output=True, text=True, timeout=120)
     assert denied.returncode != 0 and "403" in denied.stderr and denied.stdout == ""
-    restore = shlex.join(map(str, command(server, "snapshot", "restore", file)))
-    for script, answer, code in ((f"exec {restore}", b"n\n", 1), (f"exec {restore}", b"y\n", 0),
-                                 (f"exec {restore} --yes", b"n\n", 0), (f"{restore}; exit $?", b"n\n", 0)):
-        put(server, "a", "1")
-        ours, theirs = pty.openpty()
-        os.write(ours, answer)
-        result = subprocess.run(["setsid", "--ctty", "--wait", "sh", "-c", script], stdin=theirs, stdout=theirs,
-                                timeout=120)
-        os.close(ours)
-        os.close(theirs)
-        assert (result.returncode, len(keys(server, ""))) == (code, code)
+    assert (roost(server, "snapshot", "restore", file).returncode, len(keys(server, ""))) == (1, 1)
+    for answer, code in ("n", 1), ("y", 0):
+        ended, shown = answered(command(server, "snapshot", "restore", file), server, answer)
+        assert (ended, len(keys(server, ""))) == (code, code) and "will be lost" in shown
     entries = inspected(server, "dump", server.data).stdout
     assert "endRestore" in entries and "abandonRestore" not in entries

@@ -1,8 +1,6 @@
 """Rewinds, restores and backups beside running programs, and on servers that authenticate ZooKeeper's clients."""
 
 import json
-import os
-import pty
 import re
 import shutil
 import subprocess
@@ -13,7 +11,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl, make_digest_acl, make_digest_acl_credential
 
-from harness.commands import environment, error, objects, put, run, stored
+from harness.common.command_line import answered
+from harness.commands import error, objects, put, run, stored
 from harness.jute import Session
 from harness.common.backup_log import restore, wait_until_backed_up
 from harness.common.zoo_cfg import ensemble, make  # noqa: F401
@@ -37,13 +36,8 @@ def test_a_rewind_names_the_running_clients_whose_changes_it_reverts(launch):
 
     (writer,) = objects(server, *rewind, "--dry-run")[0]["Writers"]
     assert (int(writer["Who"]["Session"], 16), writer["Changes"], writer["Example"]) == (controller.id, 1, "/t/state")
-    ours, theirs = pty.openpty()
-    os.write(ours, b"y\ny\n")
-    subprocess.run([server.binary, *map(str, rewind)], stdin=theirs, stdout=theirs, env=environment(server, {}),
-                   timeout=60, check=True)
-    assert b"Keep their changes" in os.read(ours, 1 << 16)
-    os.close(ours)
-    os.close(theirs)
+    code, shown = answered([server.binary, *rewind], server, "y", "y")
+    assert code == 0 and "Keep their changes" in shown
     assert (controller.get("/t/gone")[0], controller.get("/t/state")[0]) == (b"old", b"new")
     said = error(server, *rewind, "--yes", code=0)
     assert writer["Who"]["Session"] in said and "--missing" in said and controller.get("/t/state")[0] == b"old"
@@ -90,7 +84,7 @@ def test_a_restore_revives_only_the_sessions_that_the_cluster_has_not_seen_end(l
     run(server, "snapshot", "save", tmp_path / "a.snap")
     sessions["/ended"].close()
     for target, expected in (server, ["/lives"]), (other, ["/ended", "/lives"]):
-        run(target, "snapshot", "restore", tmp_path / "a.snap")
+        run(target, "snapshot", "restore", tmp_path / "a.snap", "--yes")
         reader = Session(target.zookeeper)
         assert [path for path in sessions if reader.exists(path)] == expected
 

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
@@ -66,6 +67,37 @@ def test_an_update_of_a_policy_keeps_the_rest_and_a_mistake_changes_nothing(acl,
     assert "Datacenters" not in acl.json("policy update renamed --all-datacenters")
     acl("policy delete renamed")
     assert "policy 'renamed' not found" in acl("policy delete renamed", code=1)
+
+
+def test_a_misspelled_rule_is_refused(acl):
+    rules = 'key_prefx "secret/" { policy = "deny" }'
+    assert "did you mean key_prefix?" in acl("policy create misspelled --rules", rules, code=64)
+    acl("policy create misspelled --force --rules", rules)
+    acl("policy update misspelled --rules", rules, code=64)
+
+
+@pytest.mark.parametrize("kind", ["token", "role"])
+def test_simultaneous_updates_all_take_effect(acl, kind):
+    """Each wrote back the whole object that it had read, so a removed right returned."""
+    name = acl.json("token create --service-identity old")["AccessorID"] if kind == "token" else "contended"
+    if kind == "role":
+        acl(f"role create {name} --service-identity old")
+    added = [f"new{number}" for number in range(12)]
+    changes = [f"--service-identity {service}" for service in added] + ["--remove --service-identity old"]
+    with ThreadPoolExecutor(len(changes)) as pool:
+        list(pool.map(lambda change: acl(f"{kind} update {name} {change}"), changes))
+    assert {link["ServiceName"] for link in acl.json(f"{kind} read {name}")["ServiceIdentities"]} == set(added)
+
+
+@pytest.mark.parametrize("kind", ["token", "role", "policy"])
+def test_only_the_parameter_makes_an_update_conditional(acl, kind):
+    def put(path: str, body: dict, **query) -> requests.Response:
+        return requests.put(f"{acl.address}/v1/acl/{path}", params={"token": ROOT, **query}, json=body, timeout=60)
+
+    made = put(kind, {} if kind == "token" else {"Name": "conditional"}).json()
+    path = f"{kind}/{made.get('AccessorID') or made['ID']}"
+    conditions = [{"cas": made["ModifyIndex"]}] * 2 + [{"cas": "x"}, {}]
+    assert [put(path, made, **query).status_code for query in conditions] == [200, 409, 400, 200]
 
 
 def test_links_are_added_removed_and_replaced(acl):

@@ -193,10 +193,10 @@ def test_a_restored_key_stays_locked(consul, name):
 
 
 def test_a_watch_reads_and_follows_the_key_that_put_writes(consul, name, tmp_path):
-    run(consul, "kv", "put", f"/{name}//a", "0")
+    run(consul, "kv", "put", f"/{name}/a", "0")
     with background(consul, tmp_path / "watch", "watch", f"/{name}//a") as watch:
         watch.lines(1)
-        run(consul, "kv", "put", f"/{name}//a", "1")
+        run(consul, "kv", "put", f"/{name}/a", "1")
         assert changes(watch.lines(2)) == [f"set  {name}/a  0", f"set  {name}/a  1"]
     assert "cannot ask for" in error(consul, "watch", "a//b", "--service", code=4)
 

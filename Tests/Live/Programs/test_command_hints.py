@@ -101,7 +101,7 @@ def test_a_watch_without_its_flag_does_not_wait_in_silence(server, tmp_path, nam
 
 def test_writes_that_do_less_than_was_meant_say_so(server):
     assert "--recursive deletes them" in error(server, "kv", "delete", "app/", code=0)
-    assert "standard input" in error(server, "kv", "put", "piped", stdin=b"", code=0)
+    assert "standard input" in error(server, "kv", "create", "piped", stdin=b"", code=0)
     assert text(server, "kv", "get", "piped") == ""
     assert error(server, "kv", "put", "piped", "", stdin=b"hi\n", code=0) == ""
 
@@ -155,7 +155,7 @@ def test_a_dash_is_standard_input_or_output(server, tmp_path, monkeypatch):
     run(server, "import", "consul", "-", "--data-dir", "imported", stdin=consuls)
 
     put(server, "kv/later", data="x")
-    run(server, "snapshot", "restore", "-", stdin=snapshot)
+    run(server, "snapshot", "restore", "-", "--yes", stdin=snapshot)
     run(server, "kv", "get", "later", code=1)
 
 
@@ -201,7 +201,7 @@ def test_the_help_is_short_and_its_topics_have_every_setting(server, command):
 def test_a_gzipped_snapshot_leads_to_gunzip_and_survives_one_too_many(server: Roost, tmp_path: Path) -> None:
     saved, file = run(server, "snapshot", "save", "-").stdout, tmp_path / "saved"
     file.write_bytes(gzip.compress(saved))
-    assert "gunzip" in error(server, "snapshot", "restore", file, code=2)
+    assert "gunzip" in error(server, "snapshot", "restore", file, "--yes", code=2)
     assert "gunzip" in error(server, "snapshot", "restore", file, "--dry-run", code=6)
     for command in ("snapshot verify {}", "import consul --dry-run {}", "kv import @{}"):
         assert "gunzip" in error(server, *command.format(file).split(), code=6), command
@@ -215,4 +215,4 @@ def test_input_that_cannot_work_is_refused_or_warned_of(server: Roost) -> None:
     assert "jq" in error(server, "kv", "import", '{"a": "b"}', code=6)
     assert error(server, "kv", "import", "--dry-run", '[{"key": "a"}]', code=0).count("empty value") == 1
     rules = 'key "app/*" { policy = "read" }'
-    assert "key_prefix" in error(server, "acl", "policy", "create", "p", "--rules", rules, code=2)
+    assert "key_prefix" in error(server, "acl", "policy", "create", "p", "--rules", rules, code=64)

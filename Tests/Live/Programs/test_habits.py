@@ -2,7 +2,6 @@
 
 import json
 import os
-import pty
 import re
 import shlex
 import shutil
@@ -111,7 +110,7 @@ def test_the_older_ways_still_work(filled, old, new):
 
 
 def test_a_history_without_a_name_has_keys_and_znodes_in_their_order(filled):
-    run("kv", "put", "last", server=filled)
+    run("kv", "put", "last", "", server=filled)
 
     def listed(*words):
         done = run("history", *words, "--json", server=filled)
@@ -130,7 +129,7 @@ def test_a_history_without_a_name_has_keys_and_znodes_in_their_order(filled):
 
 def test_a_history_without_a_name_says_what_the_token_may_not_read(launch):
     server = launch(arguments=SECURED)
-    run("kv", "put", "a", server=server)
+    run("kv", "put", "a", "", server=server)
     run("acl", "policy", "create", "keys", "--rules", 'key_prefix "" { policy = "read" }', server=server)
     token = run("acl", "token", "create", "--policy", "keys", "--secret-only", server=server).stdout.strip()
     done = run("history", "--json", "--token", token, server=server)
@@ -147,9 +146,8 @@ def test_a_recursive_deletion_has_a_dry_run_and_says_how_to_undo_it(filled, word
     before = state()
     preview = run(*words, "--recursive", "--dry-run", server=filled)
     assert preview.stdout.split() == wanted and f"would delete {count}" in preview.stderr and state() == before
-    done = run(*words, "--recursive", server=filled)
-    warning = "" if words[-1] else "roost: warning: an empty prefix takes all keys\n"
-    undo = re.fullmatch(rf"{warning}roost: deleted {count}; to undo this, run: roost (undo \d+)\n", done.stderr)
+    done = run(*words, "--recursive", *["--yes"] * (not words[-1]), server=filled)
+    undo = re.fullmatch(rf"roost: deleted {count}; to undo this, run: roost (undo \d+)\n", done.stderr)
     assert undo and done.stdout == "" and state() != before
     run(*undo[1].split(), "--yes", server=filled)
     assert state() == before
@@ -163,7 +161,7 @@ def test_the_undo_command_names_the_server_that_was_given(filled):
 
 def test_the_undo_command_asks_for_the_token_without_showing_it(launch):
     server = launch(arguments=SECURED)
-    run("kv", "put", "app/a", server=server)
+    run("kv", "put", "app/a", "", server=server)
     advice = run("kv", "delete", "app/", "-R", "--token=root", server=server).stderr
     assert re.search(r"run: roost undo \d+ --token TOKEN\n", advice)
 
@@ -178,35 +176,6 @@ def test_a_dry_run_is_refused_where_the_deletion_would_be(launch):
             run("kv", "delete", prefix, "-R", "--token", token, *dry, server=server, code=code)
 
 
-def test_deleting_all_keys_asks_a_person_but_not_a_script(launch):
-    server = launch()
-    deletion = shlex.join([ROOST, "kv", "delete", "--recursive", "--address", server.http])
-    for script, reply, left in ((f"exec {deletion} ''", b"n\n", 1), (f"exec {deletion} /", b"\n", 1),
-                                (f"exec {deletion} '' >/dev/null", b"n\n", 1), (f"exec {deletion} app", b"n\n", 1),
-                                (f"exec {deletion} ''", b"y\n", 0), (f"exec {deletion} '' --yes", b"n\n", 0),
-                                (f"exec {deletion} app/", b"n\n", 0), (f"{deletion} ''; exit $?", b"n\n", 0)):
-        for key in ("app/a", "apple"):
-            run("kv", "put", key, server=server)
-        ours, theirs = pty.openpty()
-        os.write(ours, reply)
-        done = subprocess.run(["setsid", "--ctty", "--wait", "sh", "-c", script], stdin=theirs, stdout=theirs,
-                              stderr=subprocess.PIPE, text=True, timeout=120, check=False)
-        shown = os.read(ours, 4096).decode()
-        os.close(ours)
-        os.close(theirs)
-        assert (done.returncode, keys(server).count("app/a")) == (left, left), done
-        assert not left or "Delete ALL keys (2)?" in shown or "such as 'apple'" in done.stderr
-
-
-def test_piped_data_without_a_dash_erases_nothing(filled):
-    assert "add -" in run("kv", "put", "other", server=filled, input="new\n", code=64).stderr
-    assert run("kv", "get", "other", server=filled).stdout == "1"
-    run("-c", f"printf 'x\\ny\\n' | while read key; do {shlex.quote(ROOST)} kv put $key; done", program="bash",
-        server=filled)
-    run("kv", "put", "z", server=filled, input="harmless, since the key is new")
-    assert keys(filled)[-3:] == ["x", "y", "z"]
-
-
 def test_a_transfer_to_the_leader_succeeds(launch):
     assert run("raft", "transfer", "n1", server=launch()).stdout == "n1 is the leader already\n"
 
@@ -218,8 +187,9 @@ def test_a_definition_from_a_file_is_explained_at_the_api(launch):
 
 def test_a_rule_for_one_key_is_not_taken_for_a_folders(launch):
     server = launch(arguments=SECURED)
-    done = run("acl", "policy", "create", "app", "--rules", 'key "app/" { policy = "read" }', server=server)
-    assert 'write key_prefix "app/"' in done.stderr
+    creation = ("acl", "policy", "create", "app", "--rules", 'key "app/" { policy = "read" }')
+    assert 'write key_prefix "app/"' in run(*creation, server=server, code=64).stderr
+    run(*creation, "--force", server=server)
     run("acl", "token", "update", "anonymous", "--policy", "app", server=server)
     assert "key_prefix" in run("acl", "explain", "--accessor", "anonymous", "key:read", "app/x", server=server,
                                code=1).stderr

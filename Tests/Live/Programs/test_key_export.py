@@ -110,10 +110,25 @@ def test_an_import_keeps_to_the_servers_limits_and_names_the_key_that_is_denied(
         assert "txn_max_req_len" in error(server, "kv", "import", json.dumps([entry("app//d", bytes(2000))]), code=2,
                                           CONSUL_HTTP_TOKEN=token)
         put(server, f"kv/z?token={ROOT}")
-        done = run(server, "kv", "export", CONSUL_HTTP_TOKEN=token)
-        assert json.loads(done.stdout) == [entries[2], entries[1]] and b"left out" in done.stderr
+        assert json.loads(text(server, "kv", "export", "app/", CONSUL_HTTP_TOKEN=token)) == [entries[2], entries[1]]
+        done = run(server, "kv", "export", code=1, CONSUL_HTTP_TOKEN=token)
+        assert not done.stdout and b"left out" in done.stderr
+        # Nobody tells the anonymous token what is left out.
+        run(server, "acl", "token", "update", "anonymous", "--policy", "app", CONSUL_HTTP_TOKEN=ROOT)
+        assert len(exported(server, "app/")) == 2 and "no token" in error(server, "kv", "export", code=1)
     finally:
         server.discard()
+
+
+@pytest.mark.roost_only
+def test_an_export_does_not_rename_a_key_that_is_not_utf8(consul, name):
+    put(consul, f"kv/{name}/%EF%BF%BD", data="x")
+    assert exported(consul, name) == [entry(f"{name}/\ufffd")]
+    for prefix in name, f"{name}-alone":
+        put(consul, f"kv/{prefix}/%E9", data="x")
+        done = run(consul, "kv", "export", f"{prefix}/", code=1)
+        assert b"not UTF-8" in done.stderr
+        assert "cut off" in error(consul, "kv", "import", "-", stdin=done.stdout, code=5)
 
 
 @pytest.mark.long

@@ -70,9 +70,9 @@ def test_input_waits_for_a_non_blocking_pipe(launch):
     through_slow_input(server, b"early late", "kv", "put", "a", "-")
     through_slow_input(server, b'[{"key": "b", "value": "eA=="}]', "kv", "import", "-")
     snapshot = commands.run(server, "snapshot", "save", "-").stdout
-    commands.run(server, "kv", "delete", "", "-R")
+    commands.run(server, "kv", "delete", "", "-R", "--yes")
     through_slow_input(server, snapshot, "snapshot", "verify", "-")
-    through_slow_input(server, snapshot, "snapshot", "restore", "-")
+    through_slow_input(server, snapshot, "snapshot", "restore", "-", "--yes")
     assert [commands.text(server, "kv", "get", key) for key in "ab"] == ["early late", "x"]
 
 

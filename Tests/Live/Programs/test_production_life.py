@@ -241,7 +241,7 @@ class Life:
 
     def restore(self) -> None:
         with self.restoring():
-            self.site.roost("snapshot", "restore", "backup.snap")
+            self.site.roost("snapshot", "restore", "backup.snap", "--yes")
 
     def restore_as_new(self) -> None:
         with self.restoring():

@@ -1,4 +1,4 @@
-"""No command does more than its words say without telling. harness/command_table.py has the commands."""
+"""No command does more than its words say. harness/command_table.py has the commands."""
 
 import base64
 import itertools
@@ -93,17 +93,24 @@ class Scene:
                               env=os.environ | self.variables, stdin=subprocess.DEVNULL, capture_output=True,
                               text=True, start_new_session=True, check=False)
 
-    def type(self, line):
-        """Types a line at a shell, and answers no. Returns whether it asked, and what the terminal showed."""
+    def type(self, line, answer="n", ahead=""):
+        """Types a line at a shell, with more input at once. Returns whether it asked, and what the terminal showed."""
         shell = Terminal(["bash", "--norc", "+o", "history", "-i"], self.server, **self.variables)
         try:
-            shell.press(f"{line}; echo ended$((6*7))\n".encode())
+            shell.press(f"{line}; echo ended$((6*7))\n{ahead}".encode())
             eventually(lambda: re.search(r"\[y/N\] |ended42", shell.read()), 60, f"the end of {line}")
             has_asked = "[y/N]" in shell.read()
-            shell.press(b"n\n" if has_asked else b"")
-            return has_asked, shell.shows("ended42", 60)
+            shell.press(f"{answer}\n".encode() * has_asked)
+            shell.shows("ended42", 60)
+            # The shell runs the input that was typed ahead before this line.
+            shell.press(b"echo idle$((6*7))\n")
+            return has_asked, shell.shows("idle42", 60)
         finally:
             shell.close()
+
+    def sudo(self, line):
+        """The line under sudo, which gives it a terminal of its own."""
+        return f"sudo -n env {shlex.join(f'{name}={value}' for name, value in self.variables.items())} {line}"
 
     def undo(self, done):
         """Runs the undo command that was printed, which must bring back all that was lost."""
@@ -177,7 +184,7 @@ def test_an_empty_argument_loses_nothing_silently(scene, parameters, command):
         if option(one) in shared:
             continue
         scene.reset()
-        words = shlex.split(example.arguments.format(**scene.names)) + ["--yes"] * example.needs_yes
+        words = shlex.split(example.arguments.format(**scene.names)) + ["--yes"] * example.asks
         if not option(one):
             words[next(places)] = ""
         elif option(one) in words:
@@ -188,62 +195,70 @@ def test_an_empty_argument_loses_nothing_silently(scene, parameters, command):
         done = scene.run(f"{command} {shlex.join(words)}")
         assert done.returncode < 128, done
         if any(is_value or not name.startswith(example.takes) for name in scene.lost()):
-            if command == "roost kv import":
-                assert "empty variable" in done.stderr, done
-            else:
-                scene.undo(done)
+            scene.undo(done)
+
+
+def example_line(scene, command):
+    scene.reset()
+    return f"{command} {CHANGES_DATA[command].arguments.format(**scene.names)}"
+
+
+def check_unasked(scene, command, shown):
+    """Nobody could be asked, so a command that needs consent has changed nothing, and any other has worked."""
+    example = CHANGES_DATA[command]
+    assert "[y/N]" not in shown and f"code {int(example.asks)}" in shown, shown
+    assert ("add --yes" in shown) == example.asks, shown
+    assert not {name for name in scene.lost() if example.asks or not name.startswith(example.takes)}, shown
 
 
 @pytest.mark.parametrize("command", CHANGES_DATA)
-def test_a_person_is_asked_however_the_line_is_typed_and_a_script_never(scene, command):
-    """`snapshot restore FILE | tee log` did not ask, and neither did the command behind `timeout`."""
-    example = CHANGES_DATA[command]
-    forms = ["{}", "{} | cat", "timeout 60 {}", "echo | {}", 'echo "$({})"', "({}; :) 2>/dev/null >&2"]
-    for form in forms if example.asks else ["echo | timeout 60 {} | cat", "{}"]:
-        scene.reset()
-        has_asked, shown = scene.type(form.format(f"{command} {example.arguments.format(**scene.names)}"))
-        assert has_asked == example.asks, shown
-        assert not {name for name in scene.lost() if has_asked or not name.startswith(example.takes)}, shown
-        assert has_asked or "roost: nothing was changed" not in shown and "Error" not in shown, shown
-    scene.reset()
-    line = f"{command} {example.arguments.format(**scene.names)}" + " --yes" * example.needs_yes
-    has_asked, shown = scene.type(shlex.join(["sh", "-c", f"timeout --foreground 60 {line}; echo code $?"]))
-    assert not has_asked and "code 0" in shown, shown
-    assert all(name.startswith(example.takes) for name in scene.lost()), shown
+def test_a_script_or_pipeline_is_not_asked_and_keeps_its_input(scene, command):
+    """A script's restore needed no --yes."""
+    done = scene.run(f"echo y | {{ {example_line(scene, command)}; echo code $?; sed s/^/kept-/; }}")
+    check_unasked(scene, command, done.stdout + done.stderr)
+    assert "kept-y" in done.stdout, done
+    check_unasked(scene, command, scene.type(f"echo y | {example_line(scene, command)}; echo code $?")[1])
 
 
-@pytest.mark.parametrize(("line", "asks"), [
-    ("kv put /mode new", False), ("kv put mode", False), ("kv delete /shop/ -R", False), ("lock job/ true", False),
-    ("snapshot restore {snapshot} >/dev/null", False), ("snapshot restore {snapshot}", True),
-    ("kv delete '' -R", True)])
-def test_a_terminal_without_a_shell_gets_only_grave_questions(scene, line, asks):
-    """Scripts under `ssh -tt` or `docker exec -it` hung at a question that has no --yes."""
-    scene.reset()
-    terminal = Terminal(["sh", "-c", f"exec roost {line.format(**scene.names)}"], scene.server, **scene.variables)
+@pytest.mark.parametrize("command", CHANGES_DATA)
+def test_input_that_waits_at_the_terminal_is_no_answer(scene, command):
+    """A question took the next pasted line for a no, and that command never ran."""
+    _, shown = scene.type(f"{example_line(scene, command)}; echo code $?", ahead="echo next$((6*7))\n")
+    check_unasked(scene, command, shown)
+    assert "next42" in shown, shown
+
+
+@pytest.mark.parametrize("command", CHANGES_DATA)
+def test_a_command_under_sudo_loses_nothing_unasked(scene, command):
+    """`sudo roost snapshot restore FILE | tee log` replaced all data. Whether it can ask depends on sudo's settings."""
+    line = scene.sudo(example_line(scene, command))
+    has_asked, shown = scene.type(f"{line} | cat; echo code $PIPESTATUS")
+    if has_asked:
+        assert CHANGES_DATA[command].asks and not scene.lost(), shown
+    else:
+        check_unasked(scene, command, shown)
+
+
+@pytest.mark.parametrize("command", [name for name, example in CHANGES_DATA.items() if example.asks])
+def test_a_person_is_asked_wherever_the_output_leads(scene, command):
+    for form in "{}", "{} | cat", "timeout 60 {}", scene.sudo("{}"), "{} </dev/tty >/dev/null 2>&1":
+        has_asked, shown = scene.type(form.format(example_line(scene, command)))
+        assert has_asked and not scene.lost(), shown
+    assert scene.type(example_line(scene, command), answer="y")[0] and scene.lost()
+    assert scene.run(f"{example_line(scene, command)} --yes").returncode == 0 and scene.lost()
+
+
+def test_neither_a_background_job_nor_half_a_line_gets_a_question(scene):
+    command = "roost snapshot restore"
+    check_unasked(scene, command, scene.type(f"{example_line(scene, command)} & wait $!; echo code $?")[1])
+    line = f"read; {example_line(scene, command)}; echo code $?"
+    terminal = Terminal(["bash", "-c", line], scene.server, **scene.variables)
     try:
-        if asks:
-            terminal.shows("[y/N]", 60)
-            terminal.press(b"n\n")
-        assert terminal.process.wait(60) == (1 if asks else 0)
+        terminal.press(b"\ny")
+        shown = terminal.shows("code 1", 60)
     finally:
         terminal.close()
-
-
-@pytest.mark.parametrize("line", [
-    "roost snapshot restore {snapshot} & wait", "sh -c 'exec roost kv put shop//mode new' & wait",
-    "cat {snapshot} | timeout 60 roost snapshot restore -"])
-def test_a_command_that_cannot_ask_warns_and_goes_on(scene, line):
-    scene.reset()
-    has_asked, shown = scene.type(line.format(**scene.names))
-    assert not has_asked and scene.lost() and "going on unasked" in shown, shown
-
-
-@pytest.mark.parametrize("line", [
-    "ls {} | xargs roost snapshot restore", "find {} -exec roost snapshot restore {{}} +"])
-def test_a_restore_typed_behind_xargs_or_find_asks(scene, line):
-    scene.reset()
-    has_asked, shown = scene.type(line.format(scene.names["snapshot"]))
-    assert has_asked and not scene.lost(), shown
+    check_unasked(scene, command, shown)
 
 
 @pytest.mark.parametrize("kind", ["role", "token"])
@@ -253,8 +268,8 @@ def test_a_replace_without_rights_asks_and_tells_how_to_undo_it(scene, kind):
     made = scene.ask("PUT", f"acl/{kind}", json=links | ({"Name": "db"} if kind == "role" else {})).json()
     identifier = made.get("ID") or made["AccessorID"]
     line = f"roost acl {kind} update {identifier} --replace"
-    assert scene.type(line)[0]
-    scene.run(UNDO.search(scene.run(line).stderr)[1]).check_returncode()
+    assert scene.type(line)[0] and scene.run(line).returncode == 1
+    scene.run(UNDO.search(scene.run(f"{line} --yes").stderr)[1]).check_returncode()
     stored = scene.rows(f"acl/{kind}/{identifier}")[0]
     assert all(stored[name] == made[name] for name in links), stored
 
@@ -269,49 +284,69 @@ def test_an_import_that_empties_a_key_tells_how_to_undo_it(scene):
     scene.undo(scene.run("""roost kv import '[{"key": "shop/mode", "value": ""}]'"""))
 
 
+@pytest.mark.parametrize("line", ["kv delete '' -R", "kv delete --prefix ''", "acl policy update app --rules ''"])
+def test_erasing_everything_needs_consent_and_tells_how_to_undo_it(scene, line):
+    scene.reset()
+    has_asked, shown = scene.type(f"roost {line}")
+    refused = scene.run(f"roost {line}")
+    assert has_asked and refused.returncode == 1 and "--yes" in refused.stderr and not scene.lost(), (shown, refused)
+    scene.undo(scene.run(f"roost {line} --yes"))
+
+
+def test_a_folder_with_a_lock_needs_consent_since_an_undo_leaves_that_out(scene):
+    scene.reset()
+    scene.ask("PUT", f"kv/shop/leader?acquire={scene.names['session']}", data="held")
+    assert "--yes" in scene.run("roost kv delete shop/ -R").stderr and not scene.lost()
+    assert scene.run("roost kv delete shop/leader").returncode == 0
+
+
 @pytest.mark.parametrize(("line", "said"), [
-    ("roost kv put shop//mode new", "taken for shop/mode"),
-    ("roost kv put /mode new", "taken for mode"),
-    ("roost kv delete shop//mode", "taken for shop/mode"),
-    ("roost kv delete /shop/ -R", "taken for shop/"),
-    ("roost kv delete shop -R", "shopfloor/"),
-    ("roost kv delete '' -R", "deleted 4 keys"),
-    ("roost kv delete '' -R", "takes all keys"),
-    ("roost znode set /topics/ new", "taken for /topics"),
-    ("roost znode delete /topics/ -R", "taken for /topics"),
-    ("roost znode delete /topics/a/", "taken for /topics/a"),
-    ("roost kv put shop/mode", "erased the 3 bytes"),
-    ("roost kv put shop/mode --json", "erased the 3 bytes"),
-    ("true | roost kv put shop/mode -", "erased the 3 bytes"),
-    ("roost znode set /topics @/dev/null", "erased the 6 bytes"),
-    ("roost acl policy update app --rules ''", "erased all rules"),
+    ("kv put shop//mode new", "mean shop/mode"), ("kv put //mode new", "mean mode"),
+    ("kv put shop/../mode new", "mean mode"), ("kv create shop//new 1", "mean shop/new"),
+    ("kv delete shop//mode --yes", "mean shop/mode"), ("kv delete shop// -R --yes", "mean shop/"),
+    ("kv delete / -R --yes", "mean ''"), ("rewind / -R --to {good} --yes", "mean ''"),
+    ("kv delete shop -R --yes", "shop/ --recursive"), ("kv delete shopf -R --yes", "--prefix shopf"),
+    ("rewind shop -R --to {good} --yes", "--prefix shop"),
+    ("znode set /topics/ new", "mean /topics"), ("znode create /topics//new", "mean /topics/new"),
+    ("znode delete /topics/ -R --yes", "mean /topics"), ("znode delete /topics/a/", "mean /topics/a"),
+    ("rewind --znode /topics/ --to {good} --yes", "mean /topics"), ("lock jobs/ true", "mean jobs"),
+    ("history //shop/mode --restore {good}", "mean shop/mode"),
+    ("kv import '[]' --prefix shop//a", "mean shop/a"), ("kv import '[]' --prefix ''", "empty variable"),
+    ("kv put $'mode\\r' new", "carriage return"), ("kv delete $'mode\\r'", "carriage return"),
+    ("kv put shop/mode", "''"), ("kv put shop/mode=new", "''"), ("kv put shop/mode --acquire {session}", "''"),
+    ("kv put shop/mode -", "write ''"), ("kv create shop/new -", "write ''"),
+    ("znode set /topics @/dev/null", "write ''"), ("kv put shop/mode -h", "-- before"),
+    ("kv put shop/mode --version", "-- before"), ("session destroy 0x1000a", "ZooKeeper"),
+    ("snapshot save ./", "is a directory"),
 ])
-def test_a_doubtful_line_asks_a_person_and_tells_a_script_how_to_undo_it(scene, line, said):
+def test_a_doubtful_name_or_value_is_refused_with_advice(scene, line, said):
     scene.reset()
-    has_asked, shown = scene.type(line)
-    assert has_asked and not scene.lost(), shown
+    done = scene.run("roost " + line.format(**scene.names))
+    assert done.returncode != 0 and said in done.stderr and scene.state() == scene.clean, done
+
+
+@pytest.mark.parametrize(("line", "lost"), [
+    ("kv put /mode new", {"mode"}), ("kv delete /shop/ -R", {"shop/mode", "shop/size"}),
+    ("kv delete shopfloor -R", {"shopfloor/plan"}), ("rewind /shop/ -R --to {good} --yes", {"shop/mode"}),
+    ("kv delete --prefix shop", {"shop/mode", "shop/size", "shopfloor/plan"}),
+    ("rewind --prefix shop --to {good} --yes", {"shop/mode"}), ("history /shop/mode --restore {good}", {"shop/mode"})])
+def test_a_clear_name_needs_nothing_more(scene, line, lost):
+    scene.reset()
+    done = scene.run("roost " + line.format(**scene.names))
+    assert done.returncode == 0 and "warning" not in done.stderr, done
+    assert scene.lost() == {f"key {key}" for key in lost}
+
+
+def test_an_odd_name_deletes_only_the_key_that_is_stored_so(scene):
+    scene.reset()
+    scene.write("shop//mode", "odd")
+    assert scene.run("roost kv delete shop//mode").returncode == 0 and scene.state() == scene.clean
+
+
+@pytest.mark.parametrize("line", ["roost kv put shop/mode ''", "echo new | consul kv put shop/mode"])
+def test_an_empty_value_prints_the_undo_command(scene, line):
+    scene.reset()
     done = scene.run(line)
-    assert done.returncode == 0 and said in done.stderr and scene.lost(), done
-    scene.undo(done)
-
-
-@pytest.mark.parametrize("line", [
-    "roost kv create shop//new 1", "roost znode create /topics/new/", "roost lock jobs/ true",
-    "roost history /shop/mode --restore {good}", "roost kv import '[]' --prefix shop//a",
-    "roost rewind --znode /topics/ --to {good} --dry-run"])
-def test_a_name_that_stands_for_another_is_named(scene, line):
-    scene.reset()
-    done = scene.run(line.format(**scene.names))
-    assert done.returncode == 0 and "check it for an empty variable" in done.stderr, done
-
-
-@pytest.mark.parametrize("line", [
-    "echo new | timeout 60 roost kv put shop/mode", "timeout 60 roost kv put shop/mode <scene.snap",
-    "echo new | sh -c 'roost kv put shop/mode; exit $?'", "echo new | consul kv put shop/mode",
-    "roost kv put shop/mode --acquire {session}"])
-def test_a_forgotten_value_prints_the_undo_command(scene, line):
-    scene.reset()
-    done = scene.run(line.format(**scene.names))
     assert scene.lost() == {"key shop/mode"}, done
     scene.undo(done)
 
@@ -365,13 +400,13 @@ def test_an_import_with_a_prefix_says_what_it_overwrites(scene, count):
     (scene.folder / "keys.json").write_text(json.dumps([{"key": key, "value": "OQ=="} for key in keys]))
     done = scene.run("roost kv import @keys.json --prefix shop/$STAGE")
     assert "overwrote 1 existing key;" in done.stderr and scene.lost() == {"key shop/mode"}, done
-    scene.run(UNDO.search(done.stderr)[1] + " --yes").check_returncode()
+    scene.run(done.stderr.partition("to undo this, run: ")[2].strip() + " --yes").check_returncode()
     assert scene.state() == scene.clean
     assert scene.run("roost kv import @keys.json --prefix fresh").stderr == ""
 
 
 @pytest.mark.parametrize("program", ["roost", "consul"])
-def test_the_undo_of_a_long_import_spares_other_folders_and_names_its_reach(scene, program):
+def test_the_undo_of_a_long_import_spares_what_others_have_written(scene, program):
     """It was a rewind of all keys."""
     def load(value, *others):
         keys = [*(f"big/{number}" for number in range(200)), *others]
@@ -380,12 +415,11 @@ def test_the_undo_of_a_long_import_spares_other_folders_and_names_its_reach(scen
 
     scene.reset()
     assert load("OA==") == ""
-    said = load("OQ==")
-    assert "other change of keys that begin with 'big/'" in said and "--dry-run" in said
-    scene.write("later", "kept")
-    scene.run(UNDO.search(said)[1] + " --yes").check_returncode()
-    assert scene.rows("kv/later") and {row["Value"] for row in scene.rows("kv/big/?recurse")} == {"OA=="}
-    assert "other change of ALL keys" in load("OQ==", "mode")
+    said = load("OQ==", "mode")
+    scene.write("big/later", "kept")
+    scene.run(said.partition("to undo this, run: ")[2].strip()).check_returncode()
+    assert not scene.lost() and scene.rows("kv/big/later")
+    assert {row["Value"] for row in scene.rows("kv/big/?recurse") if row["Key"] != "big/later"} == {"OA=="}
 
 
 def test_a_write_that_resets_flags_says_so(scene):
@@ -405,15 +439,14 @@ def test_a_session_that_takes_its_keys_along_says_so(scene):
     assert "precious" in scene.run(advice.strip()).stdout
 
 
-def test_a_rewind_names_the_neighbours_that_it_takes(scene):
-    for method in "PUT", "DELETE":
-        scene.reset()
-        for number in range(25):
-            scene.write(f"shop/{number}", "bad")
-        scene.ask(method, "kv/shopfloor/plan")
-        for source in "--to {good}", *["--from {snapshot}"] * (method == "PUT"):
-            done = scene.run(f"roost rewind shop -R --dry-run {source.format(**scene.names)}")
-            assert "also takes keys such as 'shopfloor/" in done.stderr, done
+def test_a_rewind_refuses_to_bring_back_a_neighbour(scene):
+    scene.reset()
+    scene.ask("DELETE", "kv/shopfloor/plan")
+    for number in range(25):
+        scene.write(f"shop/{number}", "bad")
+    for source in "--to {good}", "--from {snapshot}":
+        done = scene.run(f"roost rewind shop -R --yes {source.format(**scene.names)}")
+        assert done.returncode == 64 and "also takes keys such as 'shopfloor/" in done.stderr, done
 
 
 def test_a_rewind_says_what_it_takes_a_doubtful_moment_for(scene):

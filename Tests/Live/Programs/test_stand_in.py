@@ -330,7 +330,7 @@ def test_a_name_with_an_empty_variable_in_it_deletes_nothing(process, consul_com
     own_delete = [binary_of("roost"), "kv", "delete", "--address", server.address, "--recursive"]
     for prefix in ("app//", "//", "app/.."):
         refused = subprocess.run([*own_delete, prefix], capture_output=True, text=True, timeout=60)
-        assert refused.returncode != 0 and "a prefix to delete cannot have" in refused.stderr, prefix
+        assert refused.returncode != 0 and "an empty variable" in refused.stderr, prefix
     assert "not UTF-8" in consul_command("kv", "put", "app/a", b"caf\xe9", at=server).stderr
     assert consul_command("kv", "get", "-recurse", at=server).stdout == "app/a:1\n"
     for limit in (1, 2):

@@ -55,7 +55,7 @@ def test_credentials_come_from_a_file_or_the_environment(consul, kazoo, name, tm
     kazoo.create(f"/{name}/closed", b"s", acl=[make_digest_acl("bob", "p:w d", all=True)])
     assert "--auth-file" in error(consul, "znode", "get", f"/{name}/closed", code=2)
     assert "restricted" in text(consul, "znode", "ls", f"/{name}", "--long")
-    error(consul, "znode", "delete", f"/{name}", "--recursive", code=2)
+    error(consul, "znode", "delete", f"/{name}", "--recursive", "--yes", code=2)
     assert kazoo.exists(f"/{name}/open")
     file = tmp_path / "auth"
     file.write_text("alice:x\nbob:p:w d\n", "utf-16", newline="\r\n")

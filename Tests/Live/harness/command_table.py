@@ -1,7 +1,7 @@
 """Every command of `roost` and `roost-log`, by what it can change. test_safeguards.py fails for one that is missing.
 
 To add a command, put it into one of the three tables. If it changes data, it must follow the rules in
-Sources/Programs/ClientCommands/Safeguards: `Consent`, `NameDoubt` and `Loss`.
+Sources/Programs/ClientCommands/Safeguards: `Consent`, `Ambiguity` and `Loss`.
 """
 
 import json
@@ -21,13 +21,12 @@ class Example:
     arguments: str
     # The beginnings of the names in `Scene.state` whose loss these words plainly ask for.
     takes: tuple[str, ...] = ()
-    # Whether a person is asked first.
+    # Whether it needs --yes or a typed answer.
     asks: bool = False
-    # Whether a script must add --yes.
-    needs_yes: bool = False
 
 
-# Commands that change the data in a cluster. Each is tried with every argument empty, in scripts, and at a terminal.
+# Commands that change the data in a cluster. Each is tried with every argument empty, in a script, in a pipeline,
+# under sudo, and at a terminal with and without waiting input.
 CHANGES_DATA = {
     "roost kv put": Example("shop/mode new", ("key shop/mode",)),
     "roost kv create": Example("shop/new new"),
@@ -41,8 +40,8 @@ CHANGES_DATA = {
     "roost session renew": Example("{session}"),
     "roost session destroy": Example("{session}", ("session",)),
     "roost history": Example("shop/mode --restore {good}", ("key shop/mode",)),
-    "roost undo": Example("{bad}", ("key shop/mode",), asks=True, needs_yes=True),
-    "roost rewind": Example("shop/ --recursive --to {good}", ("key shop/",), asks=True, needs_yes=True),
+    "roost undo": Example("{bad}", ("key shop/mode",), asks=True),
+    "roost rewind": Example("shop/ --recursive --to {good}", ("key shop/",), asks=True),
     "roost snapshot restore": Example("{snapshot}", ("",), asks=True),
     "roost acl token create": Example(""),
     "roost acl token update": Example("{token} --description new"),

@@ -76,6 +76,19 @@ class Terminal:
         os.close(self.slave)
 
 
+def answered(words: list, server: Server, *answers: str) -> tuple[int, str]:
+    """Runs a command at a terminal, and types each answer after its question. Returns the exit code and the screen."""
+    screen = Terminal([str(word) for word in words], server)
+    try:
+        for count, answer in enumerate(answers):
+            eventually(lambda count=count: screen.read().count("[y/N] ") > count, 60, "a question")
+            screen.press(f"{answer}\n".encode())
+        eventually(lambda: (screen.read(), screen.process.poll())[1] is not None, 60, "the command's end")
+        return screen.ended(), screen.read()
+    finally:
+        screen.close()
+
+
 @pytest.fixture
 def terminal() -> Iterator[type]:
     opened: list[Terminal] = []
