@@ -50,6 +50,12 @@ public struct ChangeView: ~Escapable {
     /// Whether a session held the key before this change.
     public var wasLocked: Bool { kind == .key && scope.byteCount > 0 }
 
+    /// The index of the version of a key or znode before this change; 0 if there was none.
+    public func previousIndex() throws(RecordError) -> UInt64 {
+        var reader = SpanReader(body)
+        do throws(BytesError) { return try reader.varint() } catch { throw .malformed(error) }
+    }
+
     /// The access list of this version of a znode.
     public func accessList() throws(RecordError) -> [ACLEntry] {
         do throws(BytesError) { return try decodedAccessList() } catch { throw .malformed(error) }

@@ -21,6 +21,9 @@ struct ChangeAccess {
     private var accessor: ByteString?
     /// When the token expires, in milliseconds since 1970.
     private(set) var expiresAt = WallTime.max
+    /// Whether `shows` gets the newest change first.
+    var readsBackwards = false
+    private var earlier = EarlierValues()
     private var znodes: ZnodeClient?
     private let deleted: DeletedZnodes
     /// Whether each access list of `deleted` lets the client read. It is cached for one step.
@@ -74,10 +77,27 @@ struct ChangeAccess {
     /// access list together, and then the old list guards the old data.
     func showsPrevious(of event: ChangeEvent) -> Bool {
         guard selection.showsValues else { return false }
-        guard case .znode(let version) = event.subject, let former = version.former else {
-            return true
+        switch event.subject {
+        case .service: return true
+        case .key(let change):
+            return earlier.showsValue(
+                replacedAt: event.index,
+                of: change.key,
+                kind: .key,
+                to: rights
+            )
+        case .znode(let version):
+            guard
+                earlier.showsValue(
+                    replacedAt: event.index,
+                    of: version.path,
+                    kind: .znode,
+                    to: rights
+                )
+            else { return false }
+            guard let former = version.former else { return true }
+            return znodes?.permissions.allows(.read, by: former.accessList) ?? false
         }
-        return znodes?.permissions.allows(.read, by: former.accessList) ?? false
     }
 
     func showsAllKeys(below prefix: [UInt8]) -> Bool {
@@ -122,6 +142,9 @@ struct ChangeAccess {
             return ErrorTexts.unknownToken
         }
         expiresAt = WallTime(millisecondsSince1970: token.expiresAt ?? .max)
+        if accessor != token.accessor {
+            earlier.tokenIndex = try Self.creation(of: token, on: loop)
+        }
         accessor = token.accessor
         let found = token.rights
         if found === rights, found !== Rights.none { return nil }
@@ -136,6 +159,17 @@ struct ChangeAccess {
         rights = found
         znodes?.permissions.isManagement = token.isManagement
         return nil
+    }
+
+    /// A restore counts as the creation of all tokens, since they may come from another cluster.
+    private static func creation(of token: Authorizer, on loop: ConsulLoop) throws(StateError)
+        -> UInt64
+    {
+        try loop.replica.read { view throws(StateError) in
+            let created = try view.token(accessor: token.accessor ?? "")?.createIndex
+            let summary = try view.summary
+            return max(created ?? summary.clientIndex + 1, summary.restores.modifyIndexMin)
+        }
     }
 
     /// Removes the default policy, which never grants access to znodes.
@@ -198,6 +232,27 @@ struct ChangeAccess {
 
     /// Whether the client may see a change that its selector matches.
     mutating func shows(
+        _ change: borrowing ChangeView,
+        on loop: ConsulLoop
+    ) throws(RecordError) -> Bool {
+        guard try mayRead(change, on: loop) else { return false }
+        guard secret != nil, selection.showsValues, change.kind != .service else { return true }
+        guard change.index < earlier.tokenIndex else {
+            if readsBackwards { try earlier.note(change) }
+            return true
+        }
+        let (event, rights) = (try change.decoded(), rights)
+        do throws(StateError) {
+            return try loop.replica.read { view throws(StateError) in
+                try earlier.shows(event, to: rights, in: view)
+            }
+        } catch {
+            failure = error
+            return false
+        }
+    }
+
+    private mutating func mayRead(
         _ change: borrowing ChangeView,
         on loop: ConsulLoop
     ) throws(RecordError) -> Bool {

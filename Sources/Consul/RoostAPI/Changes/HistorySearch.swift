@@ -48,6 +48,7 @@ final class HistorySearch {
     init(_ request: HistoryRequest, _ access: ChangeAccess, on loop: ConsulLoop) throws(StateError)
     {
         self.access = access
+        self.access.readsBackwards = true
         authors = request.authors
         itemsLeft = request.countMax
         perEntry = request.perEntry
