@@ -71,6 +71,12 @@ def test_the_load_of_a_cluster_is_named_to_those_who_may_know(plan, tmp_path, re
         session.trust_env = False
         assert "/closed/inner" in session.get(f"{agent.http}/v1/roost/load?by=path", headers=headers, timeout=30).text
 
+    client.delete("/closed", recursive=True)
+    eventually(lambda: paths(second, token=operator) == {**public, "/closed": 4}, pause=0.3)
+    assert ask(second, "GET", "roost/load?path=/closed/inner", token=operator).status_code == 403
+    client.create("/closed")
+    eventually(lambda: paths(second, token=operator) == {**public, "/closed": 5}, pause=0.3)
+
     client.stop()
     second.kill()
     third.kill()

@@ -1,4 +1,5 @@
 import Bytes
+import Clocks
 import ConsulACL
 import ConsulProtocol
 import ConsulServer
@@ -14,6 +15,8 @@ struct LoadAccess {
     private let keys: VisibleKeys
     /// The client's access to znodes; nil if ZooKeeper's ports would not serve it.
     private var znodes: ZnodeClient?
+    /// When the oldest request of any report was counted, in milliseconds since 1970.
+    private let earliestMilliseconds: Int64
 
     /// - Throws: the response to a client that may not see the load, or this path. The load of a
     ///   guessed path would reveal that the path is in use.
@@ -23,6 +26,9 @@ struct LoadAccess {
         var request = given
         request.authorizer = try Self.token(of: given, on: loop)
         keys = VisibleKeys(request, on: loop)
+        earliestMilliseconds =
+            loop.replica.clock.wall().millisecondsSince1970 - Int64(FairnessLimits.windowSecondsMax)
+            * 1_000
         do throws(Response) {
             znodes = try ZnodeClient(request, settings: settings, on: loop)
         } catch {
@@ -89,8 +95,7 @@ struct LoadAccess {
     }
 
     /// The longest prefix of the path that the client may see. A znode's name is visible if the
-    /// client may list all its existing ancestors. A missing znode hides nothing, since clients
-    /// poll for missing paths.
+    /// client may list all its ancestors.
     private func visible(_ path: LoadPath, in view: borrowing StateView) throws(StateError) -> (
         path: LoadPath, showsSize: Bool
     ) {
@@ -107,11 +112,30 @@ struct LoadAccess {
             guard try znodes.mayRead([LoadPath.slash], in: view) else { return (.unknown, false) }
             for prefix in prefixes where try !znodes.mayRead(prefix.bytes, in: view) {
                 let bytes = prefix.bytes
-                guard try view.znode(bytes.rawSpan) != nil else { return (path, false) }
-                return (prefix, false)
+                guard try view.znode(bytes.rawSpan) == nil else { return (prefix, false) }
+                return (try firstDeleted(of: prefixes, in: view) ?? path, false)
             }
             return (path, true)
         }
+    }
+
+    /// The first znode of a missing path that may have been deleted with a closed access list, and
+    /// perhaps created again. Other missing znodes hide nothing, since clients poll for them.
+    private func firstDeleted(of prefixes: [LoadPath], in view: borrowing StateView)
+        throws(StateError) -> LoadPath?
+    {
+        // The first list is that of /zookeeper/config.
+        guard try view.summary.aclNewest > 1 else { return nil }
+        var parent = try view.stat(of: [LoadPath.slash])
+        for prefix in prefixes {
+            guard let above = parent else { break }
+            parent = try view.stat(of: prefix.bytes)
+            let isNew = parent.map { $0.ctimeMilliseconds >= earliestMilliseconds } ?? true
+            // The version counts creations and deletions of children. The root's begins at -1.
+            let changes = Int(above.cversion) + (prefix.depth == 1 ? 2 : 0)
+            if isNew, changes > above.childCount { return prefix }
+        }
+        return nil
     }
 
     private static func read<Value>(
@@ -123,5 +147,12 @@ struct LoadAccess {
 
     private static func failure(_ error: StateError) -> Response {
         .text(500, "failed to read the state: \(error)")
+    }
+}
+
+extension StateView {
+    fileprivate func stat(of path: [UInt8]) throws(StateError) -> Stat? {
+        guard let znode = try znode(path.rawSpan) else { return nil }
+        return znode.stat
     }
 }
