@@ -89,7 +89,7 @@ package final class HTTPPortPolicy: Sendable {
     func protectingZnodes() -> HTTPPortPolicy {
         let restricting: RoleFinder = { [znodeRole] headers, subject in
             let role = znodeRole(headers, subject)
-            return role == .unrestricted ? .restricted : role
+            return role == .superuser ? role : .restricted
         }
         return variant(cluster: cluster, znodeRole: restricting)
     }
@@ -153,6 +153,7 @@ package final class HTTPPortPolicy: Sendable {
                 return current.isKeptFromZnodes
             }
             client.znodeRole = znodeRole(request.znodeAuth, subject)
+            request.dependsOnLists = client.dependsOnLists
         }
         // As in Consul, a malformed query or a wrong method gets its own error instead of a 403.
         let isChange =

@@ -30,6 +30,11 @@ enum Dispatch {
         if flags.contains(.acl), !loop.settings.tokens.isEnabled {
             return .respond(.text(401, "ACL support disabled"))
         }
+        return request.dependsOnLists
+            ? ClosedZnodeGate.serve(request, on: loop) : route(request, on: loop)
+    }
+
+    static func route(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
         do throws(StateError) {
             if request.longBody != nil, let denial = try TokenGate.screen(request, on: loop) {
                 return denial

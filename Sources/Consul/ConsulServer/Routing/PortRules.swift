@@ -20,8 +20,10 @@ package struct PortRules: Sendable {
 
     /// A client's role under ZooKeeper's authentication settings.
     package enum ZnodeRole: Sendable {
-        /// No setting restricts the clients of znodes.
+        /// Nothing restricts the clients of znodes, not even access lists.
         case unrestricted
+        /// Only access lists restrict them, so the state decides; see `ClosedZnodeGate`.
+        case restrictedByLists
         case superuser
         case restricted
     }
@@ -49,6 +51,9 @@ package struct PortRules: Sendable {
         /// Whether the client needs a token for requests that would bypass the access lists of
         /// znodes.
         package var isKeptFromZnodes: Bool { znodeRole == .restricted && !isLocal }
+
+        /// Whether the same holds only while a znode has a closed access list.
+        var dependsOnLists: Bool { znodeRole == .restrictedByLists && !isLocal }
     }
 
     /// From where clients can use the HTTP ports, without and with a certificate respectively.
@@ -64,7 +69,7 @@ package struct PortRules: Sendable {
     package init() {}
 
     /// The force-leave endpoint, which changes the cluster's members if it names a server.
-    private static let forceLeave = Endpoint(.agent(.forceLeave))
+    static let forceLeave = Endpoint(.agent(.forceLeave))
 
     /// Whether `Client.znodeRole` matters for the endpoint.
     static func guards(_ endpoint: Endpoint) -> Bool {
@@ -72,6 +77,13 @@ package struct PortRules: Sendable {
         case .snapshots, .keyring, .members, .process: true
         default: endpoint == forceLeave
         }
+    }
+
+    /// Whether the request reaches znodes whatever their access lists say. The keyring does too,
+    /// because anyone with a key can join the cluster.
+    static func bypassesLists(_ endpoint: Endpoint, isChange: Bool) -> Bool {
+        endpoint.subject == .snapshots || endpoint.subject == .keyring
+            || endpoint.subject == .members && isChange
     }
 
     /// Whether a client of the peer port may create its node without a token.
@@ -94,9 +106,8 @@ package struct PortRules: Sendable {
         if isChange, !client.isWriter, client.peerProof != .agent {
             return .text(403, ErrorTexts.restricted)
         }
-        // The keyring exposes all data too, because anyone with a key can join the cluster.
-        let givesAll = endpoint.subject == .snapshots || endpoint.subject == .keyring
-        guard givesAll || endpoint.subject == .members && isChange else { return nil }
+        guard Self.bypassesLists(endpoint, isChange: isChange) else { return nil }
+        let givesAll = endpoint.subject != .members
         let place = "\(Self.name(of: endpoint)) are served only on a server's own machine"
         if givesAll, keepsSnapshotsLocal, !client.isLocal, client.isAgent || !client.isFromContainer
         {

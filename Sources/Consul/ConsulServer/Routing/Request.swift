@@ -48,6 +48,8 @@ package struct Request {
     /// Evaluates `PortRules.Client.isKeptFromZnodes` under the current settings. It is set only for
     /// the endpoints that `PortRules` guards.
     var isKeptFromZnodes: (@Sendable () -> Bool)?
+    /// See `PortRules.Client.dependsOnLists`.
+    var dependsOnLists = false
     package var certificate: ClientCertificate?
     /// The token's rights, set by `TokenGate`; nil if ACLs are off or the endpoint needs no right.
     package var authorizer: Authorizer?

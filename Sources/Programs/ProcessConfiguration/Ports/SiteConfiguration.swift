@@ -39,8 +39,10 @@ extension ServerConfiguration {
             rules: portRules,
             site: site
         ) { [authentication, digest = zooKeeper.superDigest] headers, subject in
-            guard let superusers = Superusers(rules: authentication.rules, superDigest: digest)
-            else { return .unrestricted }
+            let rules = authentication.rules
+            guard let superusers = Superusers(rules: rules, superDigest: digest) else {
+                return rules.skipsAccessLists ? .unrestricted : .restrictedByLists
+            }
             let secrets = ZnodeAuthHeader.secrets(in: headers, countMax: IdentityLimits.countMax)
             return superusers.include(secrets: secrets ?? [], subject: subject)
                 ? .superuser : .restricted

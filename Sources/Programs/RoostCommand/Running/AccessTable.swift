@@ -74,6 +74,13 @@ enum AccessTable {
             ),
             (rows.contains { $0.port == .socket }, "The socket's permissions say who reaches it."),
             (true, "Znodes: \(znodes). Snapshots, keyring and nodes get all data."),
+            (
+                isServer && !skipsLists,
+                """
+                While a znode has a closed list, other machines need a token or the superuser for \
+                snapshots, the keyring and changes of members.
+                """
+            ),
             (hasACLs, "A stranger has that token too; roost acl token list shows its policies."),
             (
                 hasACLs && isServer && !configuration.settings.isGiven(.aclInitialManagementToken),
