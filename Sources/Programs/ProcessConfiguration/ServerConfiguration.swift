@@ -82,7 +82,11 @@ package struct ServerConfiguration: Sendable {
             if let memory = try statedMemory(in: settings), sizesProcess {
                 MemoryLimit.state(memory)
             }
-            var configuration = try ServerConfiguration(reading: settings, from: sources)
+            var configuration = try ServerConfiguration(
+                reading: settings,
+                from: sources,
+                treeOwners: zooCfg?.treeOwners ?? []
+            )
             if let consul { try configuration.adopt(consul) }
             configuration.zooCfg = zooCfg
             configuration.ensemble.followsEnsemble = zooCfg?.dynamicFile != nil
@@ -126,11 +130,16 @@ package struct ServerConfiguration: Sendable {
 
     private init(
         reading settings: ResolvedSettings,
-        from sources: SettingSources
+        from sources: SettingSources,
+        treeOwners: [String]
     ) throws(ConfigurationError) {
         self.settings = settings
         let acls = TokenSettings(settings).mode
-        protection = ServerProtection(acls: acls, authentication: authentication)
+        protection = ServerProtection(
+            acls: acls,
+            authentication: authentication,
+            treeOwners: treeOwners
+        )
         self.sources = sources
         _ = try NodeDescription(settings)
         ensemble = try EnsembleSettings(settings)

@@ -5,11 +5,14 @@ import ZooKeeperProtocol
 /// The protection that this server and its cluster require, for code that cannot read the state:
 /// ZooKeeper's authentication rules, the ACL settings shown in the console, and reports to peers.
 package final class ServerProtection: Sendable {
+    /// The users of SASL who alone may use a new tree; empty if it is open.
+    package let treeOwners: [String]
     private let acls: ACLMode
     private let authentication: CurrentAuthenticationRules
     private let cluster = Mutex((mode: Protection.open, index: UInt64(0)))
 
-    init(acls: ACLMode, authentication: CurrentAuthenticationRules) {
+    init(acls: ACLMode, authentication: CurrentAuthenticationRules, treeOwners: [String]) {
+        self.treeOwners = treeOwners
         self.acls = acls
         self.authentication = authentication
     }

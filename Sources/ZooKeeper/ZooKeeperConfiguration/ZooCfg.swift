@@ -15,6 +15,8 @@ package struct ZooCfg {
     private(set) var image: ContainerImage?
     /// The level from the image's variable, which applies even if a zoo.cfg is mounted.
     private(set) var logLevel: Property?
+    /// The users to whom the image gives a new tree, with commas between them.
+    private(set) var treeOwners: Property?
     private(set) var warnings: [String] = []
     private let script: ShellScript
     private let java: JavaFlags
@@ -48,7 +50,9 @@ package struct ZooCfg {
         var warnings: [String] = []
         let keys: PropertySet
         if let bytes = try host.file(path) {
-            keys = Self.merge(try PropertiesFile.parse(bytes, path: path), warnings: &warnings)
+            let properties = try PropertiesFile.parse(bytes, path: path)
+            keys = Self.merge(properties, warnings: &warnings)
+            try Self.refuseLostAccessKeys(among: properties, kept: keys)
         } else {
             guard !isNamed else { throw .file(path: path, reason: "no such file") }
             try image?.generate()
@@ -74,6 +78,7 @@ package struct ZooCfg {
         for property in java.properties { flags.set(property) }
         serverID = try image?.serverID()
         logLevel = try image?.logLevel()
+        treeOwners = try image?.treeOwners()
         (self.keys, self.image, self.warnings) = (keys, image, warnings + script.warnings.sorted())
         if let bytes = try host.file(serverIDPath) {
             let text = String(decoding: PropertiesFile.withoutEncodingMark(bytes), as: UTF8.self)
@@ -138,6 +143,20 @@ package struct ZooCfg {
         return set
     }
 
+    /// Refuses a file that overrides its own key of access. Any other key takes its last value, as
+    /// in ZooKeeper, since images append to the file.
+    private static func refuseLostAccessKeys(
+        among properties: [Property],
+        kept: PropertySet
+    ) throws(ConfigurationError) {
+        for property in properties where KnownProperties.decidesAccess(property.key.trimmed) {
+            guard let last = kept[property.key.trimmed], last.value != property.value.trimmed else {
+                continue
+            }
+            throw property.invalid("is set again at \(last.place); keep one")
+        }
+    }
+
     /// The properties that name the servers.
     private static func membership(
         in keys: PropertySet,
@@ -175,6 +194,8 @@ package struct ZooCfgSettings: Sendable {
     package static let skipACLAdvice =
         "to skip them, set \(Setting.skipAcl.variable)=true on all servers; to keep them, remove "
         + "that line"
+    /// The users of SASL who alone may use a new tree; empty if it is open.
+    package internal(set) var treeOwners: [String] = []
     var notes: [String] = []
     var ignored = IgnoredKeys()
 

@@ -18,7 +18,8 @@ import pytest
 import requests
 from harness.certificates import Authority
 from harness.configured import binary_of
-from kazoo.security import make_digest_acl
+from kazoo.exceptions import NoAuthError
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl, make_digest_acl_credential
 from harness.servers import REPOSITORY, free_port, http_get, word
 from harness.waiting import eventually, throughout
 from harness.zoo_cfg import shapes
@@ -324,6 +325,23 @@ def test_the_stores_of_openssl_serve_a_client_with_a_certificate(make, tmp_path)
     with context.wrap_socket(socket.create_connection(address, 30), server_hostname="localhost") as connection:
         connection.sendall(b"srvr")
         assert connection.recv(4096).startswith(b"Zookeeper version")
+
+
+def test_a_new_tree_belongs_to_the_users_of_bitnami_until_they_open_it(make):
+    """A client without a password listed the root, and created /brokers."""
+    flags = ("--zoo-image=bitnami", "--sasl-users=kafka:secret",
+             f"--super-digest={make_digest_acl_credential('super', 'secret')}")
+    server = make(flags=flags, ZOO_ENABLE_AUTH="yes", ZOO_SERVER_USERS="kafka").start()
+    with server.client() as stranger:
+        for path in ("/", "/zookeeper", "/zookeeper/quota"):
+            with pytest.raises(NoAuthError):
+                stranger.get_children(path)
+    with server.client(auth_data=[("digest", "super:secret")]) as superuser:
+        assert superuser.get_acls("/")[0] == [make_acl("sasl", "kafka", all=True)]
+        superuser.set_acls("/", OPEN_ACL_UNSAFE)
+    server.stop()
+    with server.start().client() as stranger:
+        assert stranger.get_children("/") == ["zookeeper"]
 
 
 @pytest.mark.parametrize(("variables", "image"), [

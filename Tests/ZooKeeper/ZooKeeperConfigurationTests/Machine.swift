@@ -24,7 +24,9 @@ struct Machine {
         self.environment = environment
     }
 
-    func read() throws -> (settings: ResolvedSettings, warnings: String) {
+    private var own: [Setting: GivenValue] { flags.mapValues { GivenValue($0, from: .flag) } }
+
+    func translated() throws -> ZooCfgSettings? {
         var host = ZooKeeperHost { path, _ in Self.stores.contains(path) ? [] : files[path] }
         host.environment = environment
         host.name = "here"
@@ -34,8 +36,11 @@ struct Machine {
             if paths.isEmpty { throw ConfigurationError.file(path: directory, reason: "missing") }
             return paths.map { String($0.dropFirst(directory.count + 1)) }
         }
-        let own = flags.mapValues { GivenValue($0, from: .flag) }
-        let found = try ZooCfg.translate(own: own, on: host)
+        return try ZooCfg.translate(own: own, on: host)
+    }
+
+    func read() throws -> (settings: ResolvedSettings, warnings: String) {
+        let found = try translated()
         return (
             try ResolvedSettings(layers: [own, found?.values ?? [:]], role: .server),
             found?.warnings.joined(separator: "\n") ?? ""

@@ -288,6 +288,26 @@ import Testing
         #expect(given.keys.filter { warnings.contains($0) } == ["ZOO_ENABLE_AUHT"])
     }
 
+    @Test func `Bitnami's users own a new tree, also with a mounted file`() throws {
+        let given = [
+            "ZOO_ENABLE_AUTH": "yes", "ZOO_SERVER_USERS": "u,v", "ZOO_SERVER_PASSWORDS": "x,y",
+        ]
+        var machine = Machine(image: "bitnami", given)
+        #expect(try machine.translated()?.treeOwners == ["u", "v"])
+        machine.files["/opt/bitnami/zookeeper/conf/zoo.cfg"] = Array(Machine.standalone.utf8)
+        #expect(machine.refusal.contains("ROOST_SASL_USERS"))
+        machine.flags[.saslUsers] = "u:x"
+        #expect(try machine.translated()?.treeOwners == ["u", "v"])
+    }
+
+    @Test(arguments: [
+        ("enforce.auth.enabled=true\nenforce.auth.enabled=false\n", "is set again"),
+        ("sessionRequireClientSASLAuth=yes\n", "true or false"),
+    ])
+    func `a demand for authentication is never dropped`(_ lines: String, _ told: String) {
+        #expect(Machine(Machine.standalone + lines).refusal.contains(told))
+    }
+
     @Test func `Bitnami takes the flags of the JVM from a file too`() throws {
         var machine = Machine(image: "bitnami", ["JVMFLAGS_FILE": "/f"])
         machine.files["/f"] = Array("-Dzookeeper.enforceQuota=true\n".utf8)

@@ -10,7 +10,8 @@ import StateMachine
 package import Watches
 
 /// Declares this server's protection settings to the cluster. After a start, it lets the server
-/// serve once the server knows the cluster's protection. It runs on one event loop.
+/// serve once the server knows the cluster's protection, and a new tree has its owners. It runs on
+/// one event loop.
 package final class ProtectionReporter: LoopClient {
     private struct Inputs: Equatable {
         let applied: UInt64
@@ -19,6 +20,7 @@ package final class ProtectionReporter: LoopClient {
 
     private let loop: ConsulLoop
     private let settings: () -> Protection
+    private let treeOwners: [String]
     private var slot: ClientSlot?
     private var timer: Scheduled<Void>?
     private var hasCaughtUp = false
@@ -30,7 +32,9 @@ package final class ProtectionReporter: LoopClient {
     private var logged: Logger.Metadata = [:]
 
     /// - Parameter settings: returns this server's settings, which a reload may change.
-    package init(loop: ConsulLoop, settings: @escaping () -> Protection) {
+    package init(loop: ConsulLoop, treeOwners: [String] = [], settings: @escaping () -> Protection)
+    {
+        self.treeOwners = treeOwners
         self.loop = loop
         self.settings = settings
     }
@@ -57,9 +61,21 @@ package final class ProtectionReporter: LoopClient {
         else { return }
         guard loop.beginReading() else { return gate.reopen() }
         defer { loop.replica.end() }
-        do throws(StateError) { act(on: try ProtectionView(on: loop), from: slot) } catch {
+        do throws(StateError) {
+            if let command = try handover() {
+                return loop.replica.propose(command.encode(CommandHeader()), from: slot, tag: 0)
+            }
+            act(on: try ProtectionView(on: loop), from: slot)
+        } catch {
             gate.reopen()
             loop.logger.error("failed to read the members", metadata: ["error": "\(error)"])
+        }
+    }
+
+    private func handover() throws(StateError) -> Command? {
+        if isConfirmed { return nil }
+        return try loop.replica.read { view throws(StateError) in
+            try view.handoverOfNewTree(to: treeOwners)
         }
     }
 

@@ -112,7 +112,8 @@ package actor ACLModeWatch: Service {
         let voters = status.servers.count(where: \.isVoter)
         let (own, isMajority) = (protection.enforced, silentVoters * 2 < voters)
         agreement.hear(modes.values.map(\.acls), isMajority: isMajority)
-        let isAnyStricter = !modes.values.allSatisfy(own.covers)
+        // Only `ProtectionReporter` may let clients reach a new tree that is to have owners.
+        let isAnyStricter = await awaitsOwners() || !modes.values.allSatisfy(own.covers)
         engine.sharedStatus.hearOfProtection(isAnyStricter: isAnyStricter, isMajority: isMajority)
         if status.level < .six { logDifference(of: own.acls, from: modes.mapValues(\.acls)) }
     }
@@ -133,13 +134,28 @@ package actor ACLModeWatch: Service {
     /// Whether the state has tokens; true if it cannot be read. It is enough to look for the
     /// anonymous token, which the first server with ACLs creates and nobody can delete.
     private func holdsTokens() async -> Bool {
-        let loops = engine.loops
-        let loop = loops.contexts[0].loop
         do {
-            let source = try await loop.submit { loops.replica(on: loop).stateSource }.get()
-            return try source.read { view throws(StateError) in
+            return try await stateSource().read { view throws(StateError) in
                 try view.token(accessor: TokenDefinition.anonymous) != nil
             }
         } catch { return true }
+    }
+
+    /// Whether the tree may still have to be given to its owners; true if it cannot be read.
+    private func awaitsOwners() async -> Bool {
+        let owners = protection.treeOwners
+        guard !owners.isEmpty else { return false }
+        do {
+            return try await stateSource().read { view throws(StateError) in
+                if try view.summary.level < .three { return true }
+                return try view.handoverOfNewTree(to: owners) != nil
+            }
+        } catch { return true }
+    }
+
+    private func stateSource() async throws -> StateSource {
+        let loops = engine.loops
+        let loop = loops.contexts[0].loop
+        return try await loop.submit { loops.replica(on: loop).stateSource }.get()
     }
 }

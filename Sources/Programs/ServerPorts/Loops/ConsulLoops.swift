@@ -97,7 +97,9 @@ package final class ConsulLoops: Sendable {
     package func announce(on eventLoop: any EventLoop) async throws {
         try await eventLoop.submit {
             guard let loop = self.loops.value(on: eventLoop) else { return }
-            let reporter = ProtectionReporter(loop: loop) { self.protection.configured }
+            let reporter = ProtectionReporter(loop: loop, treeOwners: self.protection.treeOwners) {
+                self.protection.configured
+            }
             self.reporter.set(reporter, on: eventLoop)
             reporter.start()
             let agent = SelfRegistration(loop: loop)

@@ -213,6 +213,20 @@ struct ContainerImage {
         }
     }
 
+    /// The users to whom the image's first start gives the tree, even if a zoo.cfg is mounted.
+    mutating func treeOwners() throws(ConfigurationError) -> Property? {
+        guard maker == .bitnami, try isYes("ZOO_ENABLE_AUTH") else { return nil }
+        let names = try list("ZOO_SERVER_USERS")
+        for name in names where name.contains("@") {
+            guard !["@", "/@"].contains(name.filter { "/@".contains($0) }) else { continue }
+            let reason = "no access list can name \(name.shown); write NAME or NAME@REALM"
+            throw .file(path: "ZOO_SERVER_USERS", reason: reason)
+        }
+        let text = names.joined(separator: ",")
+        return names.isEmpty
+            ? nil : Property(key: "ZOO_SERVER_USERS", value: text, place: "ZOO_ENABLE_AUTH")
+    }
+
     private mutating func addBitnamiSecurity() throws(ConfigurationError) {
         if try isYes("ZOO_TLS_CLIENT_ENABLE") {
             try copy("ZOO_TLS_PORT_NUMBER", to: "secureClientPort", or: "3181")

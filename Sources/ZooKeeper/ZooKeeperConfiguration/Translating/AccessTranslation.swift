@@ -14,6 +14,15 @@ extension ZooCfgTranslation {
             set(.certificateSuperUser, from: user)
         }
         let hasSASL = try translateSASL()
+        if let owners = file.treeOwners {
+            guard hasSASL else {
+                throw owners.invalid(
+                    "a mounted zoo.cfg replaces their passwords; name a JAAS file in JVMFLAGS, or "
+                        + "set \(Setting.saslUsers.variable)"
+                )
+            }
+            result.treeOwners = owners.value.parts(between: ",")
+        }
         try translateProviders(hasSASL: hasSASL)
         try translateRequiredSchemes(hasSASL: hasSASL)
         if let audit = take("audit.enable"), isTrue(audit), !own.isGiven(.auditFile) {
@@ -114,14 +123,7 @@ extension ZooCfgTranslation {
         if let named = take("java.security.auth.login.config"), !own.isGiven(.jaasFile) {
             try translateJAAS(named)
         }
-        if let users = file.image?.users {
-            set(.saslUsers, from: users)
-            note(
-                users,
-                "the image closes a new tree to other clients; here, run setAcl / sasl:NAME:cdrwa "
-                    + "once. An imported tree keeps its access lists"
-            )
-        }
+        if let users = file.image?.users { set(.saslUsers, from: users) }
         let sources: [Setting] = [.jaasFile, .saslUsers, .kerberosKeytab]
         guard sources.contains(where: { !text(of: $0).isEmpty }) else { return false }
         try translateRealm()
@@ -220,6 +222,11 @@ extension ZooCfgTranslation {
 
     private mutating func translateRequiredSchemes(hasSASL: Bool) throws(ConfigurationError) {
         let (sasl, enforced) = (take("sessionRequireClientSASLAuth"), take("enforce.auth.enabled"))
+        // ZooKeeper reads yes or 1 as false, and so serves everybody.
+        for demand in [sasl, enforced].compactMap(\.self)
+        where !["true", "false", "no", "0", ""].contains(demand.value.lowercased()) {
+            throw demand.unexpected("true or false")
+        }
         if let sasl, isTrue(sasl) {
             guard hasSASL else {
                 throw sasl.invalid(

@@ -47,6 +47,18 @@ enum KnownProperties {
         ["jute.", "znode.", "readonlymode.", "java.", "com.sun."].contains { key.hasPrefix($0) }
     }
 
+    /// Whether the key's value decides who is served.
+    static func decidesAccess(_ key: String) -> Bool { accessKeys.contains(key) }
+
+    private static let accessKeys = Set(
+        """
+        skipACL sessionRequireClientSASLAuth enforce.auth.enabled enforce.auth.schemes
+        allowSaslFailedClients ssl.clientAuth sslQuorum quorum.auth.enableSasl
+        quorum.auth.serverRequireSasl client.portUnification superUser
+        DigestAuthenticationProvider.superDigest X509AuthenticationProvider.superUser
+        """.words
+    )
+
     /// Refuses the values of zoo.cfg that ZooKeeper refuses.
     static func validate(_ property: Property) throws(ConfigurationError) {
         if integers.contains(property.key) { _ = try property.integer() }
