@@ -103,7 +103,7 @@ package final class LocalKeys: Sendable {
         current.withLock { $0 = policy }
     }
 
-    private static func path(in directory: String) -> String { "\(directory)/keyring.json" }
+    package static func path(in directory: String) -> String { "\(directory)/keyring.json" }
 
     private func read(in directory: String) throws(CredentialError) -> StoredKeys? {
         let path = Self.path(in: directory)

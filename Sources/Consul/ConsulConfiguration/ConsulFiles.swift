@@ -60,7 +60,8 @@ package struct ConsulFiles {
         for role: Role,
         interfaces: [HostInterface],
         isAddition: Bool = false,
-        hasOwnHTTPSPort: Bool = false
+        hasOwnHTTPSPort: Bool = false,
+        hasOwnACLs: Bool = false
     ) throws(SourceError) -> TranslatedSettings {
         let translation = try SettingTranslation(
             keys,
@@ -68,7 +69,8 @@ package struct ConsulFiles {
             isDevelopment: flags.isDevelopment,
             isAddition: isAddition,
             interfaces: interfaces,
-            hasOwnHTTPSPort: hasOwnHTTPSPort
+            hasOwnHTTPSPort: hasOwnHTTPSPort,
+            hasOwnACLs: hasOwnACLs
         )
         var settings = translation.result
         settings.definitions = definitions
@@ -147,10 +149,15 @@ package struct ConsulFiles {
         file: String
     ) throws(SourceError) {
         let value: SourceValue
+        let withRepeats: SourceValue
         do throws(TextError) {
             switch format {
-            case .hcl: value = try HCLParser.parse(text)
-            case .json: value = try JSONFileParser.parse(text)
+            case .hcl:
+                value = try HCLParser.parse(text)
+                withRepeats = try HCLParser.parse(text, keepsRepeats: true)
+            case .json:
+                value = try JSONFileParser.parse(text)
+                withRepeats = try JSONFileParser.parse(text, asHCL: true)
             }
         } catch {
             let place = "\(file):\(error.position.line):\(error.position.column)"
@@ -158,8 +165,30 @@ package struct ConsulFiles {
         }
         texts.append(text)
         let reader = try KeyReader(value, file: file)
+        // As in Consul, a block that a later one replaces may be invalid.
+        let all = (try? KeyReader(withRepeats, file: file)) ?? reader
+        try Self.refuseLostAccessKeys(among: all.assignments, kept: reader.assignments)
         for assignment in reader.assignments { keys.add(assignment) }
         for definition in reader.definitions { try definition.add(to: &definitions) }
+    }
+
+    /// Refuses a file that overrides its own key of ACLs, TLS or encryption. Consul takes the last
+    /// value without a word, even `allow` after `deny`.
+    private static func refuseLostAccessKeys(
+        among all: [Assignment],
+        kept: [Assignment]
+    ) throws(SourceError) {
+        let last = Dictionary(kept.map { ($0.key, $0.value.single.content) }) { _, later in later }
+        for assignment in all
+        where ["acl", "tls.", "encrypt"].contains(where: assignment.key.hasPrefix) {
+            let content = assignment.value.single.content
+            switch content {
+            case .text, .flag: if last[assignment.key] == content { continue }
+            case .null, .number, .list, .block: continue
+            }
+            let reason = "\(assignment.key) or its block is given again in this file; keep one"
+            throw .invalid(place: assignment.place, reason: reason)
+        }
     }
 
     private static func isDirectory(_ path: String) throws(SourceError) -> Bool {

@@ -13,6 +13,8 @@ struct SettingTranslation {
     let interfaces: [HostInterface]
     /// Whether Roost's own settings open an HTTPS port. The TLS keys then apply to that port.
     let hasOwnHTTPSPort: Bool
+    /// Whether Roost's own settings turn ACLs on. The ACL keys then apply too.
+    private let hasOwnACLs: Bool
     private(set) var result = TranslatedSettings()
     private var handled: Set<String> = ["server"]
 
@@ -23,11 +25,13 @@ struct SettingTranslation {
         isDevelopment: Bool,
         isAddition: Bool = false,
         interfaces: [HostInterface],
-        hasOwnHTTPSPort: Bool = false
+        hasOwnHTTPSPort: Bool = false,
+        hasOwnACLs: Bool = false
     ) throws(SourceError) {
         self.keys = keys
         self.role = role
         self.hasOwnHTTPSPort = hasOwnHTTPSPort
+        self.hasOwnACLs = hasOwnACLs
         self.interfaces = interfaces
         for assignment in keys.all { try translate(assignment) }
         try translateAddresses()
@@ -171,10 +175,14 @@ struct SettingTranslation {
     /// an agent still sends its tokens.
     private mutating func translateAccess() {
         let isOldForm = keys.text("acl_datacenter")?.isEmpty == false
-        var settings: [Setting] = role == .agent ? [.aclDefaultToken] : []
-        if isOldForm || keys.flag("acl.enabled") == true {
-            set(.aclEnabled, to: "true", from: isOldForm ? "acl_datacenter" : "acl.enabled")
+        let isEnabled = isOldForm ? true : keys.flag("acl.enabled")
+        if let isEnabled {
+            set(.aclEnabled, to: "\(isEnabled)", from: isOldForm ? "acl_datacenter" : "acl.enabled")
             use("acl.enabled")
+        }
+        result.restrictsMembers = !keys.texts("serf_lan_allowed_cidrs").isEmpty
+        var settings: [Setting] = role == .agent ? [.aclDefaultToken] : []
+        if isEnabled == true || hasOwnACLs {
             settings = [
                 .aclDefaultPolicy, .aclDefaultToken, .aclDnsToken, .aclInitialManagementToken,
             ]

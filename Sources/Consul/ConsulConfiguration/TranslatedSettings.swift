@@ -8,6 +8,8 @@ package struct TranslatedSettings: Sendable {
     package var skippedFiles: [String] = []
     /// The errors that fail a check of the configuration, but do not stop a start.
     package var errors: [String] = []
+    /// Whether the files restrict the addresses from which nodes may join.
+    package var restrictsMembers = false
     private var absent = IgnoredKeys()
 
     package init() {}

@@ -64,6 +64,12 @@ package enum DataImport {
         } catch { throw converted(error) }
     }
 
+    /// Whether Consul's tokens were imported into the directory, and no server has run on it yet.
+    package static func awaitsACLMode(in dataDirectory: String) -> Bool {
+        // An unreadable directory ends the start later, with a better message.
+        (try? ImportDirectory.entries(in: dataDirectory))?.contains(where: \.hasTokens) == true
+    }
+
     private static func converted(_ error: any Error) -> ImportError {
         if let error = error as? SnapshotError { return .store(StoreError(error)) }
         return error as? ImportError ?? .store(error as? StoreError ?? .system("\(error)"))
@@ -96,7 +102,7 @@ package enum DataImport {
             try directory.beginLogBehindState()
         } else {
             progress("writing", 0, nil)
-            try directory.adopt(scratch, of: kind, fingerprint: report.fingerprint)
+            try directory.adopt(scratch, of: kind, report)
         }
         if let zxid = report.lastZxid {
             try ZooKeeperPosition.record(zxid, in: directory.path)

@@ -6,7 +6,8 @@ internal import RaftStore
 /// The data directory of an import, locked.
 ///
 ///     restoring/   the scratch state; without a log, no server starts while it exists
-///     imported     a line "INDEX KIND FINGERPRINT" for each import; a server deletes the file
+///     imported     a line "INDEX KIND FINGERPRINT" for each import, with " tokens" at its end if
+///                  it brought Consul's ACLs; a server deletes the file
 ///
 /// An import writes its line, then a snapshot with that index, then the log. The first import takes
 /// effect once the log exists. The second takes effect once its snapshot exists, because a server
@@ -16,6 +17,7 @@ final class ImportDirectory {
         var index: UInt64
         var kind: ImportKind
         var fingerprint: String
+        var hasTokens: Bool
     }
 
     private(set) var name: String
@@ -94,14 +96,18 @@ final class ImportDirectory {
         .occupied(path: path, reason: "belongs to a server; use a new directory")
     }
 
+    /// The imports that have begun in a directory on which no server has run yet.
+    static func entries(in path: String) throws(DiskError) -> [Entry] {
+        let text = try FileSystem.contents("\(path)/\(SnapshotRestore.importsName)") ?? []
+        return String(decoding: text, as: UTF8.self).split(separator: "\n").compactMap(Entry.init)
+    }
+
     private func readImports(name given: String?) throws {
         let log = try WriteAheadLog.open(directory.logPath)
         try log.close()
         name = log.identity.name
         snapshot = try snapshots.list().first
-        let text = try FileSystem.contents(listPath) ?? []
-        imports = String(decoding: text, as: UTF8.self).split(separator: "\n")
-            .compactMap(Entry.init).filter { $0.index <= index }
+        imports = try Self.entries(in: path).filter { $0.index <= index }
         guard try log.lastIndex().rawValue <= index, imports.last?.index == index else {
             throw Self.belongsToServer(path)
         }
@@ -119,8 +125,14 @@ final class ImportDirectory {
     }
 
     /// Stores the scratch state as the directory's snapshot, and begins the log after it.
-    func adopt(_ scratch: ScratchState, of kind: ImportKind, fingerprint: String) throws {
-        let all = imports + [Entry(index: scratch.index, kind: kind, fingerprint: fingerprint)]
+    func adopt(_ scratch: ScratchState, of kind: ImportKind, _ report: ImportReport) throws {
+        let entry = Entry(
+            index: scratch.index,
+            kind: kind,
+            fingerprint: report.fingerprint,
+            hasTokens: report.hasTokens
+        )
+        let all = imports + [entry]
         try FileSystem.replace(listPath, with: Array(all.map(\.line).joined().utf8), in: path)
         let manifest = try SnapshotRestore.writeSnapshot(
             of: scratch.environment,
@@ -178,11 +190,18 @@ final class ImportDirectory {
 extension ImportDirectory.Entry {
     fileprivate init?(_ line: Substring) {
         let words = line.split(separator: " ").map(String.init)
-        guard words.count == 3, let index = UInt64(words[0]),
+        guard words.count >= 3, let index = UInt64(words[0]),
             let kind = ImportKind(rawValue: words[1])
         else { return nil }
-        self.init(index: index, kind: kind, fingerprint: words[2])
+        self.init(
+            index: index,
+            kind: kind,
+            fingerprint: words[2],
+            hasTokens: words.last == "tokens"
+        )
     }
 
-    fileprivate var line: String { "\(index) \(kind.rawValue) \(fingerprint)\n" }
+    fileprivate var line: String {
+        "\(index) \(kind.rawValue) \(fingerprint)\(hasTokens ? " tokens" : "")\n"
+    }
 }

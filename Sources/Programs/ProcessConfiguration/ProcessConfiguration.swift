@@ -6,4 +6,4 @@
 // Map: `Reading/` joins flags, variables and the files of Roost, Consul and ZooKeeper. `Cluster/`
 // and `Ports/` derive what depends on several settings. `ConfigurationWarnings`, `ValueWarnings`
 // and `MachineCheck` find suspicious settings. `SettingChanges` and `PeerKeyReload` apply a
-// reload. `Access/` says who can do what at each port.
+// reload. `Access/` says who can do what at each port, and refuses a start that would leak data.

@@ -46,6 +46,7 @@ struct EngineOpening {
 
     private mutating func open(registry: MetricsRegistry) async throws -> Engine {
         try configuration.checkEarlierData()
+        try configuration.checkAccess()
         let directory = try DataDirectory(configuration.dataDirectory)
         try NewNode.checkIsNew(directory)
         if let warning = try directory.tryUnknownLibrary() { logger.warning("\(warning)") }
@@ -95,6 +96,7 @@ struct EngineOpening {
 
     /// Applies what the stored state knows about access, before any port opens.
     private mutating func adoptAccess(of storage: Storage) throws {
+        try configuration.checkAccess(cluster: storage.protection)
         waiting.storedProtection = storage.protection
         let initial = configuration.settings.text(.aclInitialManagementToken)
         waiting.isInitialTokenDeleted = try storage.isDeleted(secret: initial)

@@ -33,7 +33,6 @@ struct Reload: Sendable {
         await credentialStore?.refresh(isAsked: true)
         // The files are read only once, so that all parts come from the same version of the files.
         let (settings, files, _) = try peerKeys.sources.read()
-        for text in files?.repeatWarnings ?? [] { logger.warning("\(text)") }
         var update: DefinitionsUpdate?
         if configuration.consul != nil, let found = files?.definitions {
             let errors = found.validationErrors(allowsScripts: configuration.allowsLocalScripts)

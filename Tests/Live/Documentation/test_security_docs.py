@@ -126,7 +126,7 @@ def strangers_may_join(server: Machine) -> bool:
     return re.search(r"^peer-nodes .* stranger +(.*)", server.run(check), re.MULTILINE)[1] != "nothing"
 
 
-def close_the_peer_port(site: Site, page: Page) -> None:
+def close_the_peer_port(site: Site) -> None:
     create, install, allow_both, _, require = Page("Securing")["Close the peer port"]
     site.first.run(create)
     for server in site.servers:
@@ -137,6 +137,8 @@ def close_the_peer_port(site: Site, page: Page) -> None:
     site.reload_with(require)
     assert not strangers_may_join(site.first)
 
+
+def change_the_peer_key(site: Site, page: Page) -> None:
     (rotate,) = page["Change the peer key"]
     site.first.run(rotate)
     keys = site.first.ask("GET", "/v1/operator/keyring").json()[0]["Keys"]
@@ -178,7 +180,8 @@ def test_a_running_cluster_gets_a_peer_key_and_then_tls(site):
     page = Page("TLS")
     site.deploy_agent()
     site.connect()
-    close_the_peer_port(site, page)
+    close_the_peer_port(site)
+    change_the_peer_key(site, page)
     turn_tls_on(site, page)
 
     certificate = site.first.root / "n1.pem"
@@ -315,6 +318,7 @@ def test_an_open_cluster_comes_to_deny_by_default_and_is_opened_again(site):
     page = Page("Tokens")
     site.deploy_agent()
     site.connect()
+    close_the_peer_port(site)
     deny_by_default(site, page)
     (examples,) = page["Explain a decision"]
     assert site.first.shows(examples)

@@ -48,6 +48,9 @@ def test_a_server_goes_on_with_keys_locks_and_tokens(serve, tmp_path):
     report = json.loads(roost_import("consul", SNAPSHOT, "--data-dir", data, "--json").stdout)
     assert report["imported"]["keys"] == 11
     assert "intentions" in [row["kind"] for row in report["leftOut"]]
+    for flags in ([], ["--acl-enabled=true"]):
+        with pytest.raises(AssertionError, match="the settings name no ACL mode"):
+            serve(data, *flags)
     server = serve(data, *ROOST_ACLS)
     eventually(lambda: demand(server, "GET", "health/service/consul?passing"), 60, "the server has taken its node over")
     lock = demand(server, "GET", "kv/locks/server")[0]

@@ -175,7 +175,9 @@ def test_each_client_gets_what_config_check_says(authority, setup):
             place = row["port"], row["client"]
             reads, changes = PROBES[row["port"]](functools.partial(server.connect, *place), server.session)
             found[place] = (reads - {"znode-names"} if "znodes" in reads else reads), changes
-            said[place] = set(row["reads"]), set(row["changes"])
+            # As a note below the rows says, the closed znode keeps these from other machines.
+            kept = set() if row["port"] == "http-socket" else {"snapshots", "keyring"}
+            said[place] = set(row["reads"]) - kept, set(row["changes"]) - (kept and {*kept, "members"})
         assert {place: [got ^ told for got, told in zip(found[place], said[place], strict=True)]
                 for place in said if found[place] != said[place]} == {}
         assert stranger_joins(server) == bool(nodes["reads"])
@@ -207,6 +209,19 @@ def test_the_superuser_and_the_machine_get_snapshots_of_protected_znodes(authori
     with planted(authority, *SETUPS["SASL without ACLs"]) as server:
         assert is_served(ELSEWHERE, b"admin:secret") and is_served(HOST, b"any:body")
         assert not is_served(ELSEWHERE, b"admin:wrong") and not is_served(ELSEWHERE, b"kafka:secret")
+
+
+def test_a_cluster_that_denies_does_not_start_with_an_open_peer_port(authority):
+    """A server without any credential joined it, and got all data."""
+    with planted(authority, "http", f"{DENY} {KEY}") as server:
+        server.stop()
+        for flags in (DENY, ""):
+            with pytest.raises(AssertionError, match="the peer port is open at"):
+                server.configure("http", flags).start()
+            with pytest.raises(subprocess.CalledProcessError):
+                server.report()
+        server.configure("http", f"{DENY} --peer-key-verify-incoming=false").start()
+        assert "the peer port is open: anyone" in server.log()
 
 
 def test_a_server_that_waits_for_its_cluster_guards_and_audits_a_join(authority, request):

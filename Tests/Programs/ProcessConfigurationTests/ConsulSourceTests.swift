@@ -46,6 +46,33 @@ import Testing
 
     private static let usual = "data_dir = \"/x\" bind_addr = \"127.0.0.1\""
 
+    /// The token and the policy were dropped, although ACLs were on.
+    @Test func `the keys of ACLs count if Roost's own setting turns ACLs on`() throws {
+        let text =
+            Self.usual + #" acl { default_policy = "deny" tokens { initial_management = "m" } }"#
+        let settings = try load(text, flags: [.aclEnabled: "true"]).settings
+        #expect(settings.text(.aclInitialManagementToken) == "m" && !settings.aclAllowsByDefault)
+        #expect(try load(text).settings.aclAllowsByDefault)
+    }
+
+    @Test(arguments: [
+        #"acl { default_policy = "deny" default_policy = "allow" }"#,
+        #"{"acl": {"default_policy": "deny"}, "acl": {"enabled": true}}"#,
+        #"encrypt = "a" encrypt = """#,
+    ])
+    func `a file may not override its own keys of access`(_ text: String) throws {
+        #expect(
+            try problem(text).hasSuffix("given again in this file; keep one")
+        )
+    }
+
+    @Test func `a list of networks that may join needs a closed peer port`() throws {
+        let text = Self.usual + #" serf_lan_allowed_cidrs = ["10.0.0.0/8"]"#
+        let open = try load(text, flags: [.bind: "10.0.0.1"])
+        #expect(throws: ConfigurationError.self) { try open.checkAccess() }
+        try load(text, flags: [.bind: "10.0.0.1", .peerKeyFile: "key"]).checkAccess()
+    }
+
     @Test func `what is set in Roost's way wins`() throws {
         let settings = try load(
             "\(Self.usual)\nports { http = 1, https = -1, dns = 1, server = 1 }",

@@ -1,5 +1,6 @@
 import DNSProtocol
 import Foundation
+import LogCommands
 import PeerProtocol
 import ProcessConfiguration
 import Replica
@@ -190,6 +191,28 @@ import Testing
         let settings = try read(flags: flags.merging(files) { given, _ in given }).settings
         #expect(settings.warnings.contains { $0.hasPrefix("the peer port is open") } == isNamed)
         #expect(settings.commonWarnings == [])
+    }
+
+    /// A server without any credential joined a cluster that denied by default, and got all data.
+    @Test(
+        arguments: [
+            ([:], true), ([.peerTls: "dial"], true), ([.peerKeyVerifyOutgoing: "false"], true),
+            ([.bind: "127.0.0.1"], false), ([.peerKey: key], false), ([.peerTls: "require"], false),
+            ([.peerKeyVerifyIncoming: "false"], false),
+        ] as [([Setting: String], Bool)]
+    )
+    func `deny needs a closed peer port`(_ given: [Setting: String], _ isRefused: Bool) throws {
+        func refuses(_ policy: String, in cluster: ACLMode) throws -> Bool {
+            let usual: [Setting: String] = [
+                .tlsCa: "ca", .tlsCert: "certificate", .tlsKey: "key", .bind: "0.0.0.0",
+                .aclEnabled: "true", .aclDefaultPolicy: policy,
+            ]
+            let settings = try read(flags: given.merging(usual) { given, _ in given }).settings
+            return (try? settings.checkAccess(cluster: Protection(acls: cluster))) == nil
+        }
+        #expect(try refuses("deny", in: .off) == isRefused)
+        #expect(try refuses("allow", in: .deny) == isRefused)
+        #expect(try !refuses("allow", in: .allow))
     }
 
     @Test func `a port that the others do not know is warned of`() throws {

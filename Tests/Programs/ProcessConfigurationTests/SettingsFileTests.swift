@@ -66,6 +66,13 @@ import Testing
         #expect(problem.contains(told) && !problem.contains("--http-port"), "\(problem)")
     }
 
+    /// An `allow` further down silently won over a `deny` that was pasted at the top.
+    @Test func `a setting with two values is refused`() throws {
+        let problem = try problem("{\"aclDefaultToken\": \"a\",\n\"aclDefaultToken\": \"b\"}")
+        #expect(problem.hasSuffix("line 1: \"aclDefaultToken\" is set again in line 2; keep one"))
+        #expect(try load(#"{"httpPort": 1, "httpPort": 1}"#.utf8).httpPort == 1)
+    }
+
     /// One file, saved in all encodings of editors and PowerShell.
     private static var saved: [(way: String, bytes: [UInt8])] {
         let text =

@@ -152,7 +152,8 @@ extension ConsulImport {
         guard hasACLs || table.count > 0 else { return }
         let flags = "--acl-enabled true --acl-default-policy deny"
         report.serverFlags.append(flags)
-        report.warn("tokens protect nothing without Consul's ACL settings, such as \(flags)")
+        report.hasTokens = true
+        report.warn("the server starts only with Consul's ACL settings, such as \(flags)")
     }
 
     private func leaveOut(_ kind: String, ofMissing method: ByteString) {

@@ -13,16 +13,15 @@ package struct ConsulSource: Sendable {
     /// then do not apply.
     let isAddition: Bool
     let tlsFiles: [ConsulFiles.NamedFile]
-    /// See `SettingsFile.repeatWarnings`.
-    package internal(set) var repeatWarnings: [String] = []
 
     /// The services and checks that the files define, as they were at startup.
     package var definitions: ConsulDefinitions { settings.definitions }
 
     /// Keys without effect, and files that were skipped.
-    var warnings: [String] { repeatWarnings + settings.warnings }
+    var warnings: [String] { settings.warnings }
 
     var errors: [String] { settings.errors }
+    var restrictsMembers: Bool { settings.restrictsMembers }
 
     /// - Parameter own: Roost's own file, whose definitions come last.
     static func files(
@@ -44,12 +43,14 @@ package struct ConsulSource: Sendable {
         flags = files.flags
         statedRole = files.statedRole
         tlsFiles = files.tlsFiles
+        let hasOwnACLs = try ResolvedSettings(layers: [own], role: role).bool(.aclEnabled)
         do throws(SourceError) {
             settings = try files.settings(
                 for: role,
                 interfaces: HostInterface.all(),
                 isAddition: isAddition,
-                hasOwnHTTPSPort: own[.httpsPort].map { $0.text != "-1" } ?? false
+                hasOwnHTTPSPort: own[.httpsPort].map { $0.text != "-1" } ?? false,
+                hasOwnACLs: hasOwnACLs
             )
         } catch { throw ConfigurationError(error) }
     }

@@ -69,8 +69,7 @@ package struct SettingSources: Sendable {
                 "cannot be combined with Consul's flags and files; set those in Roost's way"
             throw .file(path: Setting.zooCfg.flag, reason: reason)
         }
-        var source = try ConsulSource(files, role: role, own: own)
-        source.repeatWarnings = file?.repeatWarnings ?? []
+        let source = try ConsulSource(files, role: role, own: own)
         let layers = [own, zooCfg?.layer ?? source.layer]
         let settings = try ResolvedSettings(layers: layers, role: role)
         if role == .server, zooCfg == nil {

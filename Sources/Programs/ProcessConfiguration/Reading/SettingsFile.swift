@@ -7,12 +7,10 @@ import TextFormats
 /// a byte-order mark. Errors name line and column.
 struct SettingsFile {
     let path: String
-    /// The file's values as text. The last one of a repeated name wins.
+    /// The file's values as text.
     private(set) var values: [Setting: String] = [:]
     /// Services, checks, watches and config entries.
     private(set) var definitions: [(key: DefinitionKey, value: SourceValue)] = []
-    /// A warning for each value that a later one of the same name replaces.
-    private(set) var repeatWarnings: [String] = []
 
     init(at path: String) throws(ConfigurationError) {
         self.path = path
@@ -29,10 +27,12 @@ struct SettingsFile {
             throw .file(path: path, reason: "not UTF-8 text; save it as UTF-8")
         }
         let file: SourceValue
+        let withRepeats: SourceValue
         do throws(TextError) {
             file = try JSONFileParser.parse(text)
-            noteRepeats(in: try JSONFileParser.parse(text, asHCL: true))
+            withRepeats = try JSONFileParser.parse(text, asHCL: true)
         } catch { throw .file(path: path, reason: "\(error)") }
+        try refuseRepeats(in: withRepeats)
         guard case .block(let members) = file.content else { return }
         for member in members {
             if let key = DefinitionKey(rawValue: member.name) {
@@ -52,16 +52,16 @@ struct SettingsFile {
         }
     }
 
-    /// The warnings show no value, since it may be a secret.
-    private mutating func noteRepeats(in file: SourceValue) {
+    /// Refuses a name with two values. The error shows neither, since they may be secrets.
+    private func refuseRepeats(in file: SourceValue) throws(ConfigurationError) {
         guard case .block(let members) = file.content else { return }
         let last = Dictionary(members.map { ($0.name, $0) }) { _, later in later }
         for member in members {
             guard let winner = last[member.name], winner.value.content != member.value.content
             else { continue }
-            repeatWarnings.append(
-                "\(path), line \(member.position.line): ignored this \"\(member.name)\", because "
-                    + "line \(winner.position.line) sets it again; remove one of them"
+            throw .file(
+                path: "\(path), line \(member.position.line)",
+                reason: "\"\(member.name)\" is set again in line \(winner.position.line); keep one"
             )
         }
     }

@@ -5,6 +5,7 @@ import ClientCommands
 import ConsulConfiguration
 import Foundation
 import LocalAgent
+import LogCommands
 import Membership
 import ProcessConfiguration
 import Settings
@@ -67,9 +68,11 @@ struct ConfigCheck: AsyncParsableCommand {
 
     func run() async throws {
         let settings = try options.sources(role: role?.role).loadOrExit()
-        try await Self.judge(settings).forEach { Terminal.printError("warning: \($0)") }
+        let cluster = AccessTable.storedProtection(of: settings)
+        let warnings = try await Self.judge(settings, cluster: cluster)
+        for warning in warnings { Terminal.printError("warning: \(warning)") }
         Self.tryBackups(in: settings.settings.text(.backupDirectory))
-        let report = AccessReport(settings, cluster: AccessTable.storedProtection(of: settings))
+        let report = AccessReport(settings, cluster: cluster)
         if access, json { return try AccessTable.printJSON(report) }
         if access { return AccessTable.print(report, of: settings) }
         let rows = Setting.all.compactMap { setting -> Row? in
@@ -112,7 +115,10 @@ struct ConfigCheck: AsyncParsableCommand {
 
     /// Returns the warnings that a start would print. If the start would fail or drop a definition,
     /// prints the error and throws exit code 4.
-    static func judge(_ settings: ServerConfiguration) async throws -> [String] {
+    /// - Parameter cluster: the protection that the data directory holds.
+    static func judge(_ settings: ServerConfiguration, cluster: Protection = .open) async throws
+        -> [String]
+    {
         do {
             let errors = settings.definitionErrors
             guard errors.isEmpty else {
@@ -120,6 +126,7 @@ struct ConfigCheck: AsyncParsableCommand {
             }
             try settings.checkPorts()
             try settings.checkNamedFiles()
+            try settings.checkAccess(cluster: cluster)
             let warnings = settings.warnings + settings.machineWarnings
             guard settings.role == .agent else {
                 return warnings + (try settings.security.checkFiles())

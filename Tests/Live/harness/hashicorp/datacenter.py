@@ -3,6 +3,7 @@
 A machine is a network namespace, so the servers' HTTP and DNS ports on 127.0.0.1 are out of the agents' reach.
 """
 
+import base64
 import contextlib
 import ctypes
 import http.client
@@ -130,6 +131,7 @@ class Datacenter:
         settings = {**settings, "bind_addr": machine.address, "retry_join": [one.address for one in self.servers]}
         if self.has_acls:
             settings["acl"] = {"enabled": True, "default_policy": "deny", "tokens": tokens}
+            settings["encrypt"] = base64.b64encode(bytes(range(32))).decode()
         self.launch(machine, Configured(self.product, self.directory / machine.name, machine.name, settings))
 
     def start(self) -> None:
