@@ -51,11 +51,12 @@
 /// deleting a policy or role raises the index of tokens.
 /// Consul's sessions are counted.
 ///
-/// Level 13: the staged rows of a restore leave room in their pages for their seals.
 /// Level 13: one command changes or moves a service at a server (`ChangeService`), and the state
-/// remembers recent deregistrations (`Deregistered`).
-/// Level 13: a restore keeps the sessions with their locks and ephemeral znodes, the deletions of
-/// tokens, and the token that performs it (`Survivors`).
+/// remembers recent deregistrations (`Deregistered`). A restore keeps the sessions with their locks
+/// and ephemeral znodes, the deletions of tokens, and the token that performs it (`Survivors`); its
+/// staged rows leave room in their pages for their seals. An update of a token, policy or role may
+/// be conditional (`ACLCommand.conditional`). A new leader does not set the clock of lock-delays to
+/// its wall clock.
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 
