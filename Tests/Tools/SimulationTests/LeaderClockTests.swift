@@ -24,13 +24,16 @@ import Watches
         var heldAt: LogIndex?
         private var applied: LogIndex { heldAt ?? log.contents.last }
 
-        init(_ log: SimulatedLog, wall: Int64, heldAt: LogIndex? = nil) throws {
+        init(_ log: SimulatedLog, wall: Int64, heldAt: LogIndex? = nil, replays: Bool = false)
+            throws
+        {
             self.log = log
             self.heldAt = heldAt
             self.wall = wall
+            let applied = heldAt ?? log.contents.last
             consensus = try Consensus(
                 id: NodeID(1),
-                restored: log.restoredState(applied: log.contents.last),
+                restored: log.restoredState(applied: replays ? applied : log.contents.last),
                 log: log,
                 limits: ReplicaLimits(),
                 raftLimits: RaftLimits(),
@@ -121,6 +124,16 @@ import Watches
         var report = ApplyReport(applied: log.contents.last)
         report.level = .thirteen
         try leader.take(.report(report))
+        try leader.pass(400)
+        #expect(try leader.stamp(of: destroy) == begun + 400)
+    }
+
+    @Test func `a leader that has yet to replay the rise to level 13 ends no lock-delay`() throws {
+        let first = try Leader(log, wall: today)
+        let begun = try #require(try first.stamp(of: destroy))
+        let stored = log.contents.last
+        _ = try first.stamp(of: RaiseLevel(to: .thirteen).encode(CommandHeader()))
+        let leader = try Leader(log, wall: today + hour, heldAt: stored, replays: true)
         try leader.pass(400)
         #expect(try leader.stamp(of: destroy) == begun + 400)
     }

@@ -25,6 +25,9 @@ struct StampClock {
     /// The clocks at the beginning of this leader's term, until its first stamp. The state has had
     /// time by then to tell its level and its lock-delays.
     private var termStart: (now: MonotonicTime, wall: WallTime)?
+    /// The level to which the log rose at the beginning of this leader's term, if the state was
+    /// behind it.
+    var loggedLevel: ClusterLevel?
 
     /// - Parameter newest: the newest stamp in the log and the state.
     init(newest: StampTime = .zero) { last = newest }
@@ -62,7 +65,8 @@ struct StampClock {
         wall: WallTime,
         level: ClusterLevel
     ) {
-        if let start = termStart.take(), last == .zero || level < .thirteen {
+        let isLevelOld = max(level, loggedLevel ?? level) < .thirteen
+        if let start = termStart.take(), last == .zero || isLevelOld {
             raise(to: StampTime(setTo: start.wall), now: start.now)
         }
         let date = StampTime(setTo: wall)
@@ -98,6 +102,38 @@ struct StampClock {
             guard case .damaged = error else { throw .raft(.storage(error)) }
             return .zero
         }
+    }
+
+    /// The level to which a part of the log rises within its first `stampSearchEntries`; nil if it
+    /// does not. A young cluster replays all its rises at each start.
+    static func level(
+        in log: any DurableLog,
+        after floor: LogIndex,
+        upTo ceiling: LogIndex
+    ) throws(ReplicaError) -> ClusterLevel? {
+        var level: ClusterLevel?
+        do throws(LogStorageError) {
+            var start = max(try log.firstIndex(), floor.next).rawValue
+            let last = min(ceiling, try log.lastIndex())
+            let end = min(last.next.rawValue, start + ReplicaLimits.stampSearchEntries)
+            while start < end {
+                let next = LogIndex(min(end, start + ReplicaLimits.stampSearchStep))
+                for entry in try log.entries(from: LogIndex(start), to: next, bytesMax: .max) {
+                    level = raisedLevel(of: entry) ?? level
+                }
+                start = next.rawValue
+            }
+        } catch {
+            guard case .damaged = error else { throw .raft(.storage(error)) }
+        }
+        return level
+    }
+
+    private static func raisedLevel(of entry: Entry) -> ClusterLevel? {
+        guard entry.kind == .normal, CommandKind(of: entry.payload.rawSpan) == .raiseLevel,
+            case .raiseLevel(let rise)? = try? Command.decode(entry.payload.rawSpan).command
+        else { return nil }
+        return rise.level
     }
 
     private static func search(

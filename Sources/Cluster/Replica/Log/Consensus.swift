@@ -380,6 +380,9 @@ extension Consensus {
         if change.role == .leader {
             let newest = try StampClock.newest(in: log, after: status.applied, upTo: status.durable)
             stamps.beginTerm(after: newest, now: monotonic, wall: wall)
+            stamps.loggedLevel =
+                levelControl.level < .thirteen
+                ? try StampClock.level(in: log, after: status.applied, upTo: status.durable) : nil
         }
         effects.append(.leadership(change))
     }
