@@ -1,6 +1,6 @@
 /// How fresh the result of a read must be.
 public enum Consistency: UInt8, Hashable, Sendable {
-    /// The leader's state, relying on its lease.
+    /// The leader's state. Roost confirms it as it does for `consistent`.
     case leader
     /// The leader's state, after a quorum has confirmed that it leads.
     case consistent

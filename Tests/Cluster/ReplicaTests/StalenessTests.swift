@@ -79,11 +79,14 @@ import TimeLiterals
         #expect(node.age(afterTicks: 1, clusterCommit: 12) == 50)
     }
 
-    @Test func `a leader's state is current only during its lease`() {
+    @Test func `a leader's state is as old as its last confirmation`() {
         var status = member()
         #expect(!status.mayServeStale(within: 3_600_000, now: 0))
         status.role = .leader
         status.update(confirmedAt: 1_000)
+        status.standing.hasCaughtUp = true
+        #expect(status.mayServeStale(within: 100, now: 1_100))
+        #expect(!status.mayServeStale(within: 99, now: 1_100))
         #expect(status.stalenessMilliseconds(now: 1_100) == 0)
         #expect(status.stalenessMilliseconds(now: 21_000) == 20_000)
     }

@@ -45,11 +45,17 @@ struct StalenessMonitor {
 }
 
 extension ReplicaStatus {
-    /// The age of the state: it may lack the writes of this many last milliseconds.
-    package func stalenessMilliseconds(now: @autoclosure () -> MonotonicTime) -> Milliseconds {
+    /// The age of the state: it may lack the writes of this many last milliseconds. That holds for
+    /// a leader too, which may have a successor since a quorum last confirmed it.
+    private func ageMilliseconds(now: @autoclosure () -> MonotonicTime) -> Milliseconds {
         if isAlone { return 0 }
         guard let currentAt else { return ReplicaLimits.unknownStalenessMilliseconds }
-        let age = max(0, now() - currentAt)
+        return max(0, now() - currentAt)
+    }
+
+    /// The age that a response reports.
+    package func stalenessMilliseconds(now: @autoclosure () -> MonotonicTime) -> Milliseconds {
+        let age = ageMilliseconds(now: now())
         return isLeader && age < ReplicaLimits.leaderContactMilliseconds ? 0 : age
     }
 
@@ -61,6 +67,6 @@ extension ReplicaStatus {
     {
         guard standing.hasCaughtUp else { return false }
         guard let limit else { return true }
-        return stalenessMilliseconds(now: now()) <= limit
+        return ageMilliseconds(now: now()) <= limit
     }
 }
