@@ -131,11 +131,12 @@ extension Request {
         return request
     }
 
-    /// The wait after which a follower knows of every revoked right, or nil if none is needed. It
-    /// is for handlers that act without proposing a command.
+    /// The wait after which this server knows of every revoked right, or nil if none is needed. It
+    /// is for handlers that act without proposing a command. A leader may have a successor, unless
+    /// it is the only voter.
     func waitForRevocations(on loop: ConsulLoop) -> HandlerAction? {
-        guard authorizer != nil, loop.status.knowsLeader, !loop.status.isLeader,
-            loop.status.notServingReason == nil
+        guard authorizer != nil, loop.status.knowsLeader,
+            !loop.status.isAlone || !loop.status.isLeader, loop.status.notServingReason == nil
         else { return nil }
         return wait(for: .leader, on: loop)
     }
