@@ -57,7 +57,9 @@ struct TrialSettings {
         ownerCount = dice.number(1...3)
         thinkMicroseconds = dice.pick([120_000, 600_000, 2_000_000])
         faultMicroseconds = dice.pick([400_000, 1_500_000, 5_000_000])
-        faults = FaultKind.allCases.filter { _ in dice.chance(600) }
+        // These have dice of their own, so that they do not shift a seed's other settings.
+        let separate: [FaultKind] = [.frozenMachine, .rejectedPort]
+        faults = FaultKind.allCases.filter { !separate.contains($0) && dice.chance(600) }
         replica.trailingEntries = UInt64(dice.pick(isLogShort ? [0, 5] : [0, 5, 50, 500]))
         // The limits are so small that the few clients of a run take turns.
         if znodeClientCount > 2 { (replica.windowWeight, passSteps) = (1, 500) }
@@ -67,6 +69,7 @@ struct TrialSettings {
         let own = Dice(seed: UInt64(faultyMicroseconds + thinkMicroseconds + faultMicroseconds))
         setHistory(own)
         rowScale = own.pick([1, 500, 1_000, 2_000])
+        faults += separate.filter { _ in own.chance(600) }
     }
 
     /// An entry of a simulated client weighs about 150 bytes.
