@@ -148,8 +148,8 @@ import Testing
         #expect(try live.key(.lock, "lock", session: "next") == .key(true))
     }
 
-    @Test func `a semaphore keeps its list of holders`() throws {
-        let flags: UInt64 = 0xE0F6_9A2B_AA41_4DE0
+    @Test(arguments: [0xE0F6_9A2B_AA41_4DE0, 0] as [UInt64])
+    func `a semaphore keeps its list of holders`(flags: UInt64) throws {
         try live.key(.set, "pool/.lock", "nobody", flags: flags)
         let saved = try save(live)
         try live.openConsulSession("a")

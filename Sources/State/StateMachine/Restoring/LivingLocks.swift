@@ -10,7 +10,7 @@ struct LivingLocks {
     /// Each key's name, followed by its `KeyRow` with the value inline.
     fileprivate let keys: SpillList
 
-    /// The flags of all keys of a semaphore, and the name of the key that lists its holders.
+    /// The flags that Consul's library gives a semaphore's keys, and the name of its holders' list.
     fileprivate static let semaphoreFlags: UInt64 = 0xE0F6_9A2B_AA41_4DE0
     fileprivate static let semaphoreName = Array(".lock".utf8)
 }
@@ -31,8 +31,10 @@ extension ApplyTransaction {
         while let name = try held.next(in: view)?.value {
             guard let key = try keyRecord(name) else { continue }
             try Self.save(key, in: living)
-            guard key.flags == LivingLocks.semaphoreFlags else { continue }
             let folder = name.prefix(name.lastIndex(of: NameKey.slashByte).map { $0 + 1 } ?? 0)
+            // Not every client sets the flags, but a contender's key is named after its session.
+            let isContender = name.dropFirst(folder.count).elementsEqual(key.session.bytes)
+            guard isContender || key.flags == LivingLocks.semaphoreFlags else { continue }
             let holders = Array(folder) + LivingLocks.semaphoreName
             if try markLiving(.semaphore, holders), let list = try keyRecord(holders) {
                 try Self.save(list, in: living)
