@@ -18,7 +18,7 @@ enum Crowd: Hashable {
     case unindexedCatalog
     /// The tokens and binding rules of the auth method "m".
     case logins
-    /// The catalog, and a restore of it that lacks only its last step.
+    /// The catalog with held keys and ephemeral znodes, and a restore that lacks its last step.
     case staged
 
     static let padding = String(repeating: "x", count: 8_000)
@@ -44,6 +44,7 @@ enum Crowd: Hashable {
         case .logins: try addLogins(count, to: state)
         case .staged:
             try addCatalog(count, to: state)
+            try addHoldings(count, to: state)
             try stageOwnRows(in: state)
         }
         state.time += 3_600_000
@@ -92,6 +93,17 @@ enum Crowd: Hashable {
                 nodeChecks: [CheckDefinition.ofAgent]
             )
             try state.apply(.createConsulSession(CreateConsulSession(session)))
+        }
+    }
+
+    /// Gives each session of the catalog a key, and as many ZooKeeper sessions a znode each.
+    private func addHoldings(_ count: Int, to state: StateFixture) throws {
+        let value = String(Self.padding.prefix(1_000))
+        for number in 0..<count {
+            try state.key(.lock, "k/\(number)", value, session: ByteString("i\(number)"))
+            let session = SessionID(Int64(1_000_000 + number))
+            try state.openSession(session)
+            try state.create("/e\(number)", value, flags: 1, session: session)
         }
     }
 
