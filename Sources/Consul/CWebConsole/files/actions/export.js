@@ -14,13 +14,12 @@ import { previewOf, refusalView, skipsView } from './preview.js';
 /** @param {string} folder */
 export async function exportFolder(folder) {
   const { entries, isFiltered } = await readFolder(folder);
+  if (isFiltered) throw new Error('Nothing was exported: the folder has keys that your token may not read.');
+  if (entries.some(({ Key }) => Key.includes(REPLACEMENT))) {
+    throw new Error('Nothing was exported: the folder has names that are no UTF-8. Use roost snapshot save.');
+  }
   download(fromText(keysText(entries)), `${folder.slice(0, -1) || 'keys'}.json`);
-  const notes = [
-    `Exported ${count(entries.length, 'key')}.`,
-    isFiltered && 'Those that your token may not read are left out.',
-    entries.some(({ Key }) => Key.includes(REPLACEMENT)) && 'Names that are no UTF-8 have lost those bytes.',
-  ];
-  announce(notes.filter(Boolean).join(' '));
+  announce(`Exported ${count(entries.length, 'key')}.`);
 }
 
 /** @param {string} path */
