@@ -334,6 +334,16 @@ def test_a_restore_that_cannot_rewind_writes_into_no_container(server, kazoo, tm
     assert result.returncode == 1 and "would vanish" in result.stderr
 
 
+def test_an_import_that_cannot_be_undone_needs_consent(launch):
+    process = launch(arguments=["--history-megabytes", "0"])
+    importing = ("kv", "import", '[{"key": "app/a", "value": "Mg=="}]')
+    printed(process, *importing)
+    put(process, "app/a", "1")
+    for words, code, value in ((), 1, "1"), (("--yes",), 0, "2"):
+        assert roost(process, *importing, *words).returncode == code
+        assert printed(process, "kv", "get", "app/a").strip() == value
+
+
 def test_a_deletion_that_cannot_be_undone_needs_consent(launch):
     process = launch(arguments=["--history-megabytes", "0"])
     deletion = ("kv", "delete", "app/", "--recursive")

@@ -13,7 +13,8 @@ struct KeyImport: ClientCommand {
             checked before the first key is set. Existing keys are overwritten, and others stay. \
             Keys are set in batches: if the server fails or refuses midway, repeat the import. \
             Values are in base64. The command says how many keys it has overwritten, \
-            and how to undo that.
+            and how to undo that. If the server keeps no history, overwriting needs --yes, or \
+            your answer at a terminal.
 
             Exit code 5: invalid or cut off; 6: not an export. Nothing is imported then.
 
@@ -28,6 +29,8 @@ struct KeyImport: ClientCommand {
     @Argument(help: "@FILE, - for stdin, or JSON.") var data: String
     @Option(help: "Put this and a slash before each key.") var prefix: String?
     @Flag(help: "Only check the data.") var dryRun = false
+    @Flag(name: [.short, .long], help: "Do not ask before keys are overwritten for good.")
+    var yes = false
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
@@ -41,6 +44,7 @@ struct KeyImport: ClientCommand {
         }
         let job = try ImportJob(ImportSource(data), prefix: prefix ?? "", cleansNames: false)
         let count = try await job.check(for: client)
+        if !dryRun, !yes { try await job.requireUndoOrConsent(at: client.quiet) }
         if !dryRun { try await job.write(count: count, to: client) }
         if options.json { return try Terminal.json([dryRun ? "Checked" : "Imported": count]) }
         Terminal.line("\(dryRun ? "checked" : "imported") \(count) key\(count == 1 ? "" : "s")")
@@ -139,6 +143,28 @@ package struct ImportJob {
                     + "keep both names with roost kv import. Nothing was imported"
             )
         }
+    }
+
+    /// Asks for consent if the import overwrites keys, and no history would keep their values.
+    fileprivate func requireUndoOrConsent(at client: ConsulClient) async throws {
+        do {
+            let history = HistoryClient(client: client, subject: .prefix(folder))
+            try await history.scan(pageItems: 1) { _ in false }
+            return
+        } catch {
+            // The history is then there, for a token with more rights.
+            if (error as? CommandFailure)?.status == 403 { return }
+        }
+        let existing = Set(try await client.keys(folder))
+        var count = 0
+        try await source.forEachEntry(as: "compared") { given in
+            if existing.contains(try placed(given).key.text) { count += 1 }
+        }
+        guard count > 0 else { return }
+        try Consent.require(
+            "Overwrite \(count) existing key\(count == 1 ? "" : "s") for good?",
+            preview: ["the server has no history, so this import cannot be undone"]
+        )
     }
 
     package func write(count: Int, to client: ConsulClient) async throws {
