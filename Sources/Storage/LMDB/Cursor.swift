@@ -9,7 +9,6 @@ struct CursorPosition: ~Copyable {
     var key: MDB_val
     var value: MDB_val
     var isPlaced = false
-    private let ownsHandle: Bool
     /// The salt of the seals that moves verify; 0 if they show the rows as they are stored.
     let salt: UInt32
     /// The `RowSeal.tag` that the next row must have; nil before the first move.
@@ -18,41 +17,17 @@ struct CursorPosition: ~Copyable {
     var valuedKeyBytesMin = 0
 
     init(_ transaction: OpaquePointer, _ table: Table, isSealed: Bool = false) throws(LMDBError) {
-        unsafe handle = try Self.open(transaction, table)
-        unsafe key = MDB_val()
-        unsafe value = MDB_val()
-        (ownsHandle, salt) = (true, isSealed ? table.salt : 0)
-    }
-
-    /// Keeps the cursor of a read transaction in `memory`, which spares an allocation.
-    @inline(__always)
-    init(
-        _ transaction: OpaquePointer,
-        _ table: Table,
-        sealedIn memory: UnsafeMutableRawBufferPointer
-    ) throws(LMDBError) {
-        let placed = unsafe CursorPath.makeCursor(in: memory, transaction, table)
-        if let placed = unsafe placed {
-            unsafe handle = placed
-        } else {
-            unsafe handle = try Self.open(transaction, table)
-        }
-        unsafe key = MDB_val()
-        unsafe value = MDB_val()
-        (ownsHandle, salt) = (unsafe placed == nil, table.salt)
-    }
-
-    private static func open(_ transaction: OpaquePointer, _ table: Table) throws(LMDBError)
-        -> OpaquePointer
-    {
         var opened: OpaquePointer?
         try check(unsafe mdb_cursor_open(transaction, table.handle, &opened), .cursor)
         guard let handle = unsafe opened else { throw .other(.cursor, code: 0) }
-        return unsafe handle
+        unsafe self.handle = handle
+        unsafe key = MDB_val()
+        unsafe value = MDB_val()
+        salt = isSealed ? table.salt : 0
     }
 
     deinit {
-        if ownsHandle { unsafe mdb_cursor_close(handle) }
+        unsafe mdb_cursor_close(handle)
     }
 
     @inline(__always)

@@ -59,6 +59,8 @@ public final class Environment: @unchecked Sendable {
     let journals = Mutex<[RowJournal]>([])
     let tally = Mutex<RowTally?>(nil)
     let hasSeals: Atomic<Bool>
+    /// The keys that the opened tables have in the main table, by their handles.
+    let storedNames = Mutex<[[UInt8]]>([])
     let damageEnding = Mutex<(@Sendable () -> Never)?>(nil)
 
     private static let openAttemptsMax = 200
@@ -77,7 +79,7 @@ public final class Environment: @unchecked Sendable {
         var raw = MDB_stat()
         try check(unsafe mdb_env_stat(opened, &raw), .statistics)
         pageBytes = Int(raw.ms_psize)
-        // A cursor that finds damage has only LMDB's handle.
+        // A cursor of a sealed table has only LMDB's handle.
         unsafe mdb_env_set_userctx(opened, Unmanaged.passUnretained(self).toOpaque())
     }
 
@@ -209,6 +211,10 @@ public final class Environment: @unchecked Sendable {
                 let name = stored.storedName
                 var table = try unsafe openTable(name, in: transaction, flags: UInt32(flags))
                 if stored.holdsRows { table.salt = RowSeal.salt(ofTable: stored.name) }
+                storedNames.withLock { [place = Int(table.handle)] names in
+                    while names.count <= place { names.append([]) }
+                    names[place] = Array(name.utf8)
+                }
                 opened.append(table)
             }
             return opened

@@ -16,13 +16,17 @@ struct RowWriter: ~Copyable {
     private(set) var isOnRow = false
     /// The bytes of values in pages of their own that were written again, only for their seals.
     private(set) var resealedBytes = 0
-    private var scratch = ByteWriter()
+    /// A copy of the row whose seal was replaced last; its key is empty if there is none.
+    private var neighbourKey = ByteWriter()
+    private var neighbourValue = ByteWriter()
+    private let pageBytes: Int
 
     init(_ transaction: OpaquePointer, _ table: Table, isSealed: Bool, pageBytes: Int)
         throws(LMDBError)
     {
         writer = try unsafe TableWriter(transaction, table, pageBytes: pageBytes)
         salt = isSealed ? table.salt : 0
+        self.pageBytes = pageBytes
     }
 
     /// Each change of a row begins with this.
@@ -66,6 +70,7 @@ struct RowWriter: ~Copyable {
     {
         guard salt != 0 else { return try writer.put(key, value, append: append) }
         guard key.byteCount <= KeyBuffer.capacity else { throw .badKeySize(bytes: key.byteCount) }
+        if isNeighbour(key) { neighbourKey.bytes.removeAll(keepingCapacity: true) }
         let (next, isFirst): (UInt32, Bool)
         if let old = found?.seal {
             (next, isFirst) = (old.next, old.isFirst)
@@ -82,10 +87,7 @@ struct RowWriter: ~Copyable {
         let byteCount = RowSeal.byteCount + value.byteCount
         let start = try unsafe writer.put(key, reserving: byteCount, append: append)
         unsafe seal.write(to: start, salt: salt)
-        unsafe value.withUnsafeBytes { bytes in
-            guard let source = bytes.baseAddress else { return }
-            unsafe (start + RowSeal.byteCount).copyMemory(from: source, byteCount: bytes.count)
-        }
+        unsafe Self.write(value, behindSealAt: start)
     }
 
     /// Removes the row that was sought, if there is one.
@@ -140,24 +142,37 @@ struct RowWriter: ~Copyable {
         guard try writer.position.step(operation) else { throw .corrupted(.put) }
     }
 
-    /// Replaces the current row's seal. Its node keeps its size, so no page splits.
+    private func isNeighbour(_ key: RawSpan) -> Bool {
+        key.hasSameBytes(as: neighbourKey.bytes.rawSpan)
+    }
+
+    /// Replaces the current row's seal. Its node keeps its size, so no page splits. A run of
+    /// changes beside one large value copies it once: after that, LMDB reserves the same memory.
     private mutating func replaceSeal(by seal: RowSeal) throws(LMDBError) {
-        let (key, stored) = unsafe (writer.position.key, writer.position.value)
-        let page = writer.pageOfValue
-        // A run of changes beside one large value must not copy it each time.
-        if page.isChanged { return unsafe seal.write(to: stored.mv_data, salt: salt) }
-        if !page.isLeaf { resealedBytes += unsafe stored.mv_size }
-        scratch.bytes.removeAll(keepingCapacity: true)
-        scratch.append(unsafe stored.span)
-        scratch.append(unsafe key.span)
-        unsafe scratch.bytes.withUnsafeMutableBytes { [salt] bytes in
-            if let start = bytes.baseAddress { unsafe seal.write(to: start, salt: salt) }
+        let (oldKey, stored) = unsafe (writer.position.key, writer.position.value)
+        if unsafe !isNeighbour(oldKey.span) {
+            neighbourKey.bytes.removeAll(keepingCapacity: true)
+            neighbourKey.append(unsafe oldKey.span)
+            neighbourValue.bytes.removeAll(keepingCapacity: true)
+            neighbourValue.append(unsafe stored.span.extracting(droppingFirst: RowSeal.byteCount))
         }
-        let (copy, storedBytes) = (scratch.bytes, unsafe stored.mv_size)
-        try writer.position.put(
-            copy.rawSpan.extracting(droppingFirst: storedBytes),
-            copy.rawSpan.extracting(first: storedBytes),
+        let (key, value) = (neighbourKey.bytes, neighbourValue.bytes)
+        let start = try unsafe writer.position.put(
+            key.rawSpan,
+            reserving: RowSeal.byteCount + value.count,
             flags: MDB_CURRENT
         )
+        unsafe seal.write(to: start, salt: salt)
+        guard unsafe start != stored.mv_data else { return }
+        unsafe Self.write(value.rawSpan, behindSealAt: start)
+        if value.count > pageBytes / 2 { resealedBytes += value.count }
+    }
+
+    @unsafe
+    private static func write(_ value: RawSpan, behindSealAt start: UnsafeMutableRawPointer) {
+        unsafe value.withUnsafeBytes { bytes in
+            guard let source = bytes.baseAddress else { return }
+            unsafe (start + RowSeal.byteCount).copyMemory(from: source, byteCount: bytes.count)
+        }
     }
 }

@@ -40,7 +40,9 @@ package struct SealConversion {
             while try rows.move(MDB_NEXT) {
                 let keyBytes = unsafe rows.key.mv_size
                 let valueBytes = unsafe rows.value.mv_size + RowSeal.byteCount
-                let page = try unsafe CursorPath(of: rows.handle).leaf.number
+                let path = try unsafe CursorPath(of: rows.handle)
+                guard path.depth > 0 else { throw .unusableLibrary(.unprotectedSplits) }
+                let page = path.page(at: path.depth - 1).number
                 if exchange(&sourcePage, with: page) != page, reusesPages { growth -= pageBytes }
                 let bytes = TreePage.nodeBytes(
                     keyBytes: keyBytes,

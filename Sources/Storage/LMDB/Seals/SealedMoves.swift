@@ -5,6 +5,8 @@ internal import Synchronization
 /// The checks that readers and the writer of a sealed table share. LMDB finds the rows, but only
 /// their seals are believed.
 extension CursorPosition {
+    private static var mainTable: MDB_dbi { 1 }
+
     /// Moves as LMDB does. Every error is damage, since a wrong page can cause any.
     @inline(__always)
     mutating func step(_ operation: MDB_cursor_op) throws(LMDBError) -> Bool {
@@ -59,9 +61,25 @@ extension CursorPosition {
         return nil
     }
 
-    /// Whether the table's count confirms that it has no rows.
+    /// Whether the table's count confirms that it has no rows. LMDB also reports no rows for a
+    /// table whose name is damaged, so the main table must have that name.
     private func isTableEmpty() throws(LMDBError) -> Bool {
-        try unsafe CursorPath(of: handle).rowCount == 0
+        let transaction: OpaquePointer = unsafe mdb_cursor_txn(handle)
+        let table = unsafe mdb_cursor_dbi(handle)
+        var size = MDB_stat()
+        guard unsafe mdb_stat(transaction, table, &size) == 0 else { throw .corrupted(.cursor) }
+        guard size.ms_entries == 0 else { return false }
+        let name = file.storedNames.withLock { $0[Int(table)] }
+        return unsafe name.withUnsafeBytes { bytes in
+            var (key, record) = unsafe (MDB_val(bytes), MDB_val())
+            return unsafe mdb_get(transaction, Self.mainTable, &key, &record) == 0
+        }
+    }
+
+    private var file: Environment {
+        let owner = unsafe mdb_env_get_userctx(mdb_txn_env(mdb_cursor_txn(handle)))
+        guard let owner = unsafe owner else { preconditionFailure("each open file has an owner") }
+        return unsafe Unmanaged<Environment>.fromOpaque(owner).takeUnretainedValue()
     }
 }
 
@@ -124,10 +142,7 @@ extension CursorPosition {
     @inline(never)
     private mutating func damage() -> LMDBError {
         isPlaced = false
-        if let owner = unsafe mdb_env_get_userctx(mdb_txn_env(mdb_cursor_txn(handle))) {
-            let file = unsafe Unmanaged<Environment>.fromOpaque(owner).takeUnretainedValue()
-            if let end = file.damageEnding.withLock({ $0 }) { end() }
-        }
+        if let end = file.damageEnding.withLock({ $0 }) { end() }
         return .corrupted(.cursor)
     }
 }
@@ -139,18 +154,8 @@ extension Reader {
     @inline(never)
     func getSealed(_ key: RawSpan, in table: Table) throws(LMDBError) -> MDB_val? {
         guard key.byteCount > 0 else { throw .badKeySize(bytes: 0) }
-        let found = unsafe withUnsafeTemporaryAllocation(
-            byteCount: CursorPath.cursorBytesMax,
-            alignment: 8
-        ) { memory -> Result<MDB_val?, LMDBError> in
-            do throws(LMDBError) {
-                var position = try unsafe CursorPosition(transaction, table, sealedIn: memory)
-                guard try position.seekSealed(key, isExact: true) else {
-                    return unsafe .success(nil)
-                }
-                return unsafe .success(position.value)
-            } catch { return unsafe .failure(error) }
-        }
-        return try unsafe found.get()
+        var position = try unsafe CursorPosition(transaction, table, isSealed: true)
+        guard try position.seekSealed(key, isExact: true) else { return nil }
+        return unsafe position.value
     }
 }

@@ -3,16 +3,13 @@ internal import CLMDB
 /// The pages from a table's root to a cursor's leaf. LMDB has no call that shows them, so they are
 /// read from its private `MDB_cursor`, which is the same in all versions that Roost knows:
 ///
-///     | 24 | transaction 8 | table 4 | 4 | address of the table's record 8 | 8
-///     | address of the table's state 8 | depth 2 | depth - 1: 2 | flags 4
+///     | 24 | transaction 8 | table 4 | 28 | depth 2 | depth - 1: 2 | flags 4
 ///     | 32 addresses of pages, 8 each | 32 indexes of nodes, 2 each |
 @safe
 struct CursorPath {
     private enum Offset {
         static let transaction = 24
         static let table = 32
-        static let record = 40
-        static let state = 56
         static let depth = 64
         static let lastLevel = 66
         static let flags = 68
@@ -23,28 +20,7 @@ struct CursorPath {
     /// LMDB's cursor flag `C_INITIALIZED`.
     private static let placedFlag: UInt32 = 1
 
-    /// A table's state has this flag (`DB_STALE`) until LMDB has found its record.
-    private static let staleFlag: UInt8 = 2
-    /// Where a table's record (`MDB_db`) has the number of its rows.
-    private static let rowCountOffset = 32
-    /// Room for an `MDB_cursor`, which has 392 bytes.
-    static var cursorBytesMax: Int { 768 }
-
     private let start: UnsafeMutableRawPointer
-
-    /// Makes a cursor in `memory`, which needs no closing; nil in a write transaction.
-    @inline(__always)
-    static func makeCursor(
-        in memory: UnsafeMutableRawBufferPointer,
-        _ transaction: OpaquePointer,
-        _ table: Table
-    ) -> OpaquePointer? {
-        guard let start = memory.baseAddress else { return nil }
-        unsafe start.initializeMemory(as: UInt8.self, repeating: 0, count: Offset.pages)
-        unsafe start.storeBytes(of: table.handle, toByteOffset: Offset.table, as: MDB_dbi.self)
-        let cursor = OpaquePointer(start)
-        return unsafe mdb_cursor_renew(transaction, cursor) == 0 ? cursor : nil
-    }
 
     /// Throws if the cursor has another layout.
     init(of cursor: OpaquePointer) throws(LMDBError) {
@@ -62,18 +38,6 @@ struct CursorPath {
         let depth = self[Offset.depth]
         return flags & Self.placedFlag != 0 && self[Offset.lastLevel] == depth - 1 ? depth : 0
     }
-
-    /// The number of the table's rows; nil if damage has hidden the table from LMDB, which then
-    /// treats it as empty.
-    var rowCount: Int? {
-        let state = unsafe start.load(fromByteOffset: Offset.state, as: UnsafeRawPointer.self)
-        guard unsafe state.load(as: UInt8.self) & Self.staleFlag == 0 else { return nil }
-        let record = unsafe start.load(fromByteOffset: Offset.record, as: UnsafeRawPointer.self)
-        return unsafe record.load(fromByteOffset: Self.rowCountOffset, as: Int.self)
-    }
-
-    /// The page of the cursor's row.
-    var leaf: TreePage { page(at: self[Offset.lastLevel]) }
 
     /// Whether each branch's node names the next page.
     var isLinked: Bool {

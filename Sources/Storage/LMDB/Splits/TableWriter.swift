@@ -57,12 +57,6 @@ struct TableWriter: ~Copyable {
         return try unsafe position.put(key, reserving: byteCount, flags: append ? MDB_APPEND : 0)
     }
 
-    /// The page in which the current row's value begins.
-    var pageOfValue: TreePage {
-        guard path.leaf.overflows(node: path.index(at: path.depth - 1)) else { return path.leaf }
-        return unsafe TreePage(at: position.value.mv_data - TreePage.headerBytes)
-    }
-
     /// Removes the row that was sought and found.
     mutating func delete(_ key: RawSpan) throws(LMDBError) {
         try splitLopsidedBranches(above: key)

@@ -11,7 +11,6 @@ struct TreePage {
     private static let offsetBytes = 2
     private static let pageNumberBytes = 8
     private static let leafFlag = 2
-    private static let dirtyFlag = 0x10
     /// A leaf's node has this flag if its value is in pages of its own.
     private static let overflowFlag = 1
     /// No version of LMDB divides a page with fewer nodes by their count.
@@ -24,14 +23,7 @@ struct TreePage {
     var number: Int { unsafe start.load(as: Int.self) }
     var nodeCount: Int { (field(at: 12) - Self.headerBytes) / Self.offsetBytes }
     var freeBytes: Int { field(at: 14) - field(at: 12) }
-    var isLeaf: Bool { field(at: 10) & Self.leafFlag != 0 }
-    /// Whether the page is in the memory of a write transaction, whose commit will write it.
-    var isChanged: Bool { field(at: 10) & Self.dirtyFlag != 0 }
-
-    /// Whether the value of a leaf's node is in pages of its own.
-    func overflows(node index: Int) -> Bool {
-        field(at: offset(ofNode: index) + 4) & Self.overflowFlag != 0
-    }
+    private var isLeaf: Bool { field(at: 10) & Self.leafFlag != 0 }
 
     /// The bytes that a node takes in its page, given the length of its key and what follows it.
     static func nodeBytes(contentBytes: Int) -> Int {
@@ -61,7 +53,8 @@ struct TreePage {
             let node = offset(ofNode: index)
             var contentBytes = field(at: node + 6)
             if isLeaf {
-                contentBytes += overflows(node: index) ? Self.pageNumberBytes : field(at: node)
+                let overflows = field(at: node + 4) & Self.overflowFlag != 0
+                contentBytes += overflows ? Self.pageNumberBytes : field(at: node)
             }
             total += Self.nodeBytes(contentBytes: contentBytes)
             if total >= limit { return false }
