@@ -112,7 +112,9 @@ package final class Restorer: Sendable {
         )
         defer { extendLifetime(snapshot) }
         let overhead = try snapshot.source.overheadBytes()
-        let needed = SnapshotTransferLimits.restoreCopies * snapshot.byteCount + overhead
+        // Below level 13, its seal pushes each staged record into a second page.
+        let copies = SnapshotTransferLimits.restoreCopies + (header.level < .thirteen ? 1 : 0)
+        let needed = copies * snapshot.byteCount + overhead
         try voters.check(for: needed)
         try room.require(needed)
         var metadata: Logger.Metadata = [
