@@ -217,8 +217,9 @@ package struct Consensus: ~Copyable {
         for place in proposals.indices { proposals[place].deadline = deadline }
         try propose(&proposals, &effects)
         var barriers = requests.barriers.map { HeldBarrier(origin: $0, deadline: deadline) }
-        if !barriers.isEmpty, !requests.heartbeats.consul.isEmpty {
-            barriers[0].renewals = requests.heartbeats.consul
+        let given = requests.heartbeats
+        if !barriers.isEmpty, !given.consul.isEmpty || !given.checks.isEmpty {
+            barriers[0].renewals = (given.consul, given.checks)
         }
         requestReads(barriers, &effects)
     }

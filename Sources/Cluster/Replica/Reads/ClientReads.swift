@@ -7,9 +7,9 @@ import Raft
 struct HeldBarrier {
     var origin: Origin
     var deadline: RunningTime
-    /// The Consul sessions whose renewals must reach the leader before the read does. The barriers
-    /// of one batch stay together, so only the first has them.
-    var renewals: Set<ByteString>?
+    /// The Consul sessions and checks whose renewals must reach the leader before the read does.
+    /// The barriers of one batch stay together, so only the first has them.
+    var renewals: (sessions: Set<ByteString>, checks: Set<CheckKey>)?
 }
 
 /// The reads that this node asks of Raft: the barriers of its clients, and those by which a leader

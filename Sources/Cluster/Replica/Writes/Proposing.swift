@@ -70,7 +70,10 @@ extension Consensus {
         try retryProposals(&effects)
         let held = reads.takeHeld()
         var repeated = Heartbeats()
-        for sessions in held.compactMap(\.renewals) { repeated.consul.formUnion(sessions) }
+        for (sessions, checks) in held.compactMap(\.renewals) {
+            repeated.consul.formUnion(sessions)
+            repeated.checks.formUnion(checks)
+        }
         renew(repeated, &effects)
         requestReads(held, &effects)
     }
