@@ -4,10 +4,13 @@ package import PeerProtocol
 /// What a node keeps about its cluster beside the log.
 ///
 ///     | "ROOSTMB1" | directory ID 16 | flags 1: bit 0 is decided, 1 has a log, 2 has joined,
-///     |                                         3 was founded alone, 4 the founding is a pledge
+///     |                                         3 was founded alone, 4 has a pledge
 ///     | founding: 0, or 1 and a `Founding` | cluster ID: length varint, bytes
 ///     | count varint, `MemberEntry` * count
-///     | count varint, (claimant: length varint, UTF-8) * count | XXH64 of all before it 8 |
+///     | count varint, (claimant: length varint, UTF-8) * count
+///     | only with bit 4: 1 and the pledge, a `Founding` | XXH64 of all before it 8 |
+///
+/// Versions without pledges refuse a file that has one. They must not take it for their founding.
 package struct StoredMembership: Equatable, Sendable {
     package var directoryID: [UInt8]
     /// The founding that this node has promised to take part in, or took part in.
@@ -44,15 +47,15 @@ package struct StoredMembership: Equatable, Sendable {
         writer.append(Self.magic)
         writer.append(directoryID)
         var flags: UInt8 = 0
-        let isPledge = founding == nil && pledge != nil
-        let bits = [isDecided, hasLog, hasJoined, wasFoundedAlone, isPledge]
+        let bits = [isDecided, hasLog, hasJoined, wasFoundedAlone, pledge != nil]
         for (bit, isSet) in bits.enumerated() where isSet { flags |= 1 << bit }
         writer.integer(flags)
-        Founding.write(commitment, to: &writer)
+        Founding.write(founding, to: &writer)
         writer.varBytes(clusterID ?? [])
         MemberEntry.write(members, to: &writer)
         writer.varint(UInt64(claimants.count))
         for claimant in claimants { writer.varText(claimant) }
+        if pledge != nil { Founding.write(pledge, to: &writer) }
         writer.integer(XXH64.hash(writer.bytes))
         return writer.bytes
     }
@@ -67,11 +70,11 @@ package struct StoredMembership: Equatable, Sendable {
             let flags: UInt8 = try reader.integer()
             (isDecided, hasLog) = (flags & 1 != 0, flags & 2 != 0)
             (hasJoined, wasFoundedAlone) = (flags & 4 != 0, flags & 8 != 0)
-            let commitment = try Founding.read(&reader)
-            if flags & 16 == 0 { founding = commitment } else { pledge = commitment }
+            founding = try Founding.read(&reader)
             clusterID = try reader.optionalID()
             members = try MemberEntry.read(&reader)
             for _ in 0..<(try reader.varint()) { claimants.append(try reader.text()) }
+            if flags & 16 != 0 { pledge = try Founding.read(&reader) }
             let checksum: UInt64 = try reader.integer()
             guard reader.isAtEnd, checksum == XXH64.hash(Array(bytes.dropLast(8))) else {
                 return nil
