@@ -310,7 +310,7 @@ package struct Bootstrap: Sendable {
         precondition(stored.founding == nil, "a node that has promised joins no other cluster")
         invariant(proposal == nil, "a node withdraws its proposal before it joins")
         guard joining.asked == nil, now >= joining.due else {
-            return joining.failure.map { .wait($0 + advice) }
+            return joining.failure.map { .wait($0 + advice + pledgeAdvice) }
         }
         invariant(!members.isEmpty, "there is a member to ask")
         joining.attempts += 1

@@ -31,6 +31,19 @@ extension Bootstrap {
             && servers.contains { $0.name == holder.name || $0.address == holder.address }
     }
 
+    /// Why a server that waits for this node's pledge does not get it; empty if none does so.
+    package var pledgeAdvice: String {
+        guard let holder = stored.pledge?.proposerEntry,
+            views.contains(where: {
+                $0.introduction.foundingID != nil && $0.introduction.stage == .waits
+                    && !$0.server.isSame(as: holder)
+            })
+        else { return "" }
+        return "; \(settings.name) waits for the data of \(holder.name) at \(holder.address), and "
+            + "counts for no other server. If that data will not return, stop \(settings.name), "
+            + "and start it with an empty data directory"
+    }
+
     /// Why no cluster may be founded: this node or another one has pledged.
     var pledgeObstacle: String? {
         let pledges =

@@ -103,6 +103,13 @@ import Testing
         #expect(first.decide(responses([later.introduction]), now: 1_000) != .serve)
     }
 
+    @Test func `a node that has pledged to an absent server says why it counts for no other`() {
+        let pledged = newServer(3, meeting: [restored(1).introduction])
+        #expect(pledged.pledgeAdvice.isEmpty)
+        let later = newServer(3, on: pledged.stored, meeting: [restored(2).introduction])
+        #expect(later.pledgeAdvice.contains("waits for the data of n1"))
+    }
+
     @Test func `a pledge passes on when its server has lost the data, and founds nothing`() {
         let pledged = newServer(3, meeting: [restored(1).introduction])
         let empty = [newServer(1, on: StoredMembership(directoryID: id(9)), meeting: [])]
