@@ -31,7 +31,7 @@ pytestmark = pytest.mark.roost_only
 
 CONSUL = PEERS_HOME / "consul/usr/bin/consul"
 SECURED = [*ACLS, f"--acl-default-token={ROOT}"]
-FAR = 1 << 50
+FAR = 1 << 52  # above the clock's microseconds, where a restored cluster begins anyway
 DATA_CHANGED = 3
 
 
