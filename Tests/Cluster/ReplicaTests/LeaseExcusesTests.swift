@@ -100,6 +100,37 @@ import TimeLiterals
         #expect(leader.end(whileBusy: other) == 10)
     }
 
+    @Test func `a late ping through its earlier server does not take a session back`() {
+        var (leader, heartbeats) = (Leader(Self.session), Heartbeats())
+        heartbeats.zooKeeper = [SessionID(1)]
+        leader.hearStart(of: Self.session, from: own)
+        leader.tasks.renew(heartbeats, through: other, now: 0)
+        var living = leader
+        #expect(leader.end(whileBusy: other) == 10)
+        #expect(living.end(whileBusy: own) == 130)
+    }
+
+    @Test func `a ping shows the server of a moved session whose news was lost`() {
+        var (leader, heartbeats) = (Leader(Self.session), Heartbeats())
+        heartbeats.zooKeeper = [SessionID(1)]
+        leader.hearStart(of: Self.session, from: other)
+        var report = ApplyReport(applied: LogIndex(2))
+        report.leases = [.started(Self.session, durationMilliseconds: 10_000, holder: 7)]
+        leader.tasks.update(report, now: 0)
+        leader.tasks.renew(heartbeats, through: own, now: 0)
+        #expect(leader.end(whileBusy: own) == 130)
+    }
+
+    @Test func `late news of a write does not take back a check that was renewed elsewhere`() {
+        var (leader, heartbeats) = (Leader(Self.check), Heartbeats())
+        heartbeats.checks = [CheckKey(node: "n", check: "ttl")]
+        leader.tasks.renew(heartbeats, through: own, now: 0)
+        leader.hearStart(of: Self.check, from: other)
+        var living = leader
+        #expect(leader.end(whileBusy: other) == 14)
+        #expect(living.end(whileBusy: own) == 130)
+    }
+
     @Test func `news starts a lease that the leader has not applied, and older reports yield`() {
         var leader = Leader()
         leader.hear(.started(Self.check, durationMilliseconds: 3_000), at: 9, from: own)

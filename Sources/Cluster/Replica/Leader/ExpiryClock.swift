@@ -25,8 +25,15 @@ package struct ExpiryClock<Lease: Hashable> {
         var holder: UInt64
         /// The newest index at which a state is known to have the lease.
         var index: LogIndex
+        /// Whether `silence.server` is certain for this holder, so that a hint does not change it.
+        var isServerCertain = false
         /// The bucket in which the lease is queued; its entries in other buckets are stale.
         var bucket: Int64 = 0
+
+        mutating func assign(to server: NodeID, isCertain: Bool) {
+            guard isCertain || !isServerCertain else { return }
+            (silence.server, isServerCertain) = (server, isCertain)
+        }
     }
 
     private var timers: [Lease: Timer] = [:]
@@ -77,23 +84,27 @@ package struct ExpiryClock<Lease: Hashable> {
     /// Restarts a lease's duration.
     /// - Returns: false if there is no such lease.
     @discardableResult
-    package mutating func renew(_ lease: Lease, through server: NodeID? = nil, now: MonotonicTime)
-        -> Bool
-    {
+    package mutating func renew(
+        _ lease: Lease,
+        through server: NodeID? = nil,
+        isCertain: Bool = false,
+        now: MonotonicTime
+    ) -> Bool {
         guard let place = timers.index(forKey: lease) else { return false }
         let timer = timers.values[place]
         timers.values[place].silence = LeaseSilence(
             since: now,
             deadline: now + timer.durationMilliseconds,
-            server: server ?? timer.silence.server
+            server: timer.silence.server
         )
+        if let server { timers.values[place].assign(to: server, isCertain: isCertain) }
         return true
     }
 
     func server(of lease: Lease) -> NodeID? { timers[lease]?.silence.server }
 
-    mutating func assign(_ lease: Lease, to server: NodeID) {
-        timers[lease]?.silence.server = server
+    mutating func assign(_ lease: Lease, to server: NodeID, isCertain: Bool = false) {
+        timers[lease]?.assign(to: server, isCertain: isCertain)
     }
 
     /// Whether a state after this index has the lease.

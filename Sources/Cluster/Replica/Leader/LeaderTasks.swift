@@ -68,10 +68,16 @@ struct LeaderTasks {
         leasesIndex = nil
     }
 
+    /// A busy server reports late. So a ZooKeeper session stays with the server that attached it,
+    /// whoever passes on a ping, and a Consul lease with the one that renewed it, whoever wrote it.
     mutating func renew(_ heartbeats: Heartbeats, through server: NodeID, now: MonotonicTime) {
         for id in heartbeats.zooKeeper { leases.renew(.zooKeeper(id), through: server, now: now) }
-        for id in heartbeats.consul { leases.renew(.consul(id), through: server, now: now) }
-        for key in heartbeats.checks { leases.renew(.check(key), through: server, now: now) }
+        for id in heartbeats.consul {
+            leases.renew(.consul(id), through: server, isCertain: true, now: now)
+        }
+        for key in heartbeats.checks {
+            leases.renew(.check(key), through: server, isCertain: true, now: now)
+        }
         for session in heartbeats.excused { leases.excuse(.consul(session), until: now) }
     }
 
@@ -131,7 +137,7 @@ struct LeaderTasks {
                 update(change, at: indexed.index, now: now, wall: wall, uptime: uptime)
             }
             if let lease = change.runningLease, leases.holder(of: lease) == change.holder {
-                leases.assign(lease, to: server)
+                leases.assign(lease, to: server, isCertain: !lease.isRenewedAnywhere)
             }
         }
         // A client that has renewed at another server has left the one that claims it.

@@ -77,5 +77,5 @@ struct LeaseExcuses {
 
 extension Lease {
     /// A ZooKeeper session moves only by an entry, which restarts its lease.
-    fileprivate var isRenewedAnywhere: Bool { if case .zooKeeper = self { false } else { true } }
+    var isRenewedAnywhere: Bool { if case .zooKeeper = self { false } else { true } }
 }

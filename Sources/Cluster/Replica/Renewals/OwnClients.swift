@@ -31,6 +31,9 @@ package struct LeaseNews: Equatable, Sendable {
 /// Remembers the leases whose clients have recently given a sign of life through this server, and
 /// decides what the leader is told of them. News may be lost: the leader's applier starts every
 /// lease too, and claims are repeated.
+///
+/// Only leases of the state are renewed, so the table is about as large as the leader's at most. An
+/// entry whose end was missed is removed after `ReplicaLimits.ownClientMilliseconds`.
 struct OwnClients {
     private var heardAt: [Lease: MonotonicTime] = [:]
     private var changes: [IndexedLeaseChange] = []
