@@ -249,7 +249,7 @@ def test_a_restored_cluster_with_an_unknown_token_is_not_taken_for_the_newer_sid
         site.production("rotate", "agent")
         site.production("retire", "agent")
     present = site.secret("agent")
-    site.roost("snapshot", "restore", "backup.snap", "--yes")
+    site.roost("snapshot", "restore", "backup.snap", "--yes", "--revive-tokens")
     site.production("tokens")
     site.production("retire", "agent")
     assert site.secret("agent") == present and site.knows(present) and not site.knows(clone)
