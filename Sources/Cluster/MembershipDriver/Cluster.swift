@@ -84,8 +84,7 @@ package final class Cluster: Sendable {
             case .membership(let action):
                 Self.perform(action, work: work.continuation, logger: logger)
             case .history(let message, let peer): onHistory(message, peer)
-            case .snapshotOffered(let manifest, let term, let respond):
-                claimRoom(manifest, term, respond)
+            case .snapshotOffered(let offer, let term, let reply): claimRoom(offer, term, reply)
             case .snapshotAbandoned: withdrawOffer()
             // The roster handles introductions and greetings, and the Raft thread gets the rest.
             case .introduction, .greeting, .messages, .requests, .responses, .digestReport,

@@ -5,7 +5,7 @@ package import LogCommands
 import Platform
 package import Settings
 
-/// Refuses a start that would give protected data to strangers.
+/// Refuses a start that would give protected data to clients without credentials.
 extension ServerConfiguration {
     /// - Parameter cluster: the protection that the data directory holds, if that is known.
     package func checkAccess(cluster: Protection = .open) throws(ConfigurationError) {
