@@ -9,6 +9,7 @@ import Testing
         // The work, results or memory of one request.
         "pageBytesMax", "pageRowsMax", "historyPageBytesMax", "itemsMax", "reversalNamesMax",
         "treeCountMax", "uploadHeldBytesMax", "queuedReadsMax", "auditedFailuresMax", "repeatsMax",
+        "reapedMax", "outlivedMax",
         // Caches, whose overflow no client sees.
         "rememberedMax", "heldOutputsMax",
         // Searches end within seconds.
