@@ -520,6 +520,21 @@ extension AgentPlacementTests {
         }
     }
 
+    @Test func `a machine whose instance the catalog has removed leaves another's alone`() throws {
+        try registerMovable()
+        let (own, other) = try (node.connect(from: "10.0.0.7"), node.connect(from: "10.0.0.8"))
+        let body = #"{"Name":"web",\#(Self.ttl)}"#
+        #expect(try other.ask("PUT", "/v1/agent/service/register", body).status == 200)
+        let removal = Deregister(node: "n2", serviceID: "web")
+        try node.replica.leaderProposes(removal.encode(CommandHeader()))
+        let index = node.replica.index
+        for path in ["check/warn/service:web", "service/maintenance/web?enable=true"] {
+            #expect(try own.ask("PUT", "/v1/agent/\(path)").status != 200)
+        }
+        #expect(try own.ask("PUT", "/v1/agent/service/deregister/web").status == 200)
+        #expect(node.replica.index == index)
+    }
+
     @Test func `a program whose requests come from several addresses can deregister again`() throws
     {
         let (one, other) = try (node.connect(from: "10.0.0.7"), node.connect(from: "10.0.0.8"))

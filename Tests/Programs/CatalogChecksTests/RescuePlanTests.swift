@@ -73,7 +73,7 @@ import Watches
         var plan = try makePlan()
         let update = UpdateCheck(node: "n2", checkID: "b", status: .warning, output: "")
         try replica.leaderProposes(update.encode(CommandHeader()))
-        #expect(try perform(&plan) == 2)
+        #expect(try perform(&plan) == 1)
         #expect(!plan.isOutdated)
         #expect(try services(on: "n1") == ["a", "b", "c"])
         let moved = try read { view throws(StateError) in try view.check(node: "n1", id: "b") }

@@ -76,7 +76,7 @@ import Testing
     // MARK: Moves
 
     @Test func `a service of any weight moves with all of its checks`() throws {
-        for round in 0..<3 {
+        for round in 0..<10 {
             try apply(registration(checks: (0..<700).map { ByteString("c\(round)-\($0)") }))
         }
         try apply(registration(checks: [], tagCount: 9_000))
@@ -84,7 +84,7 @@ import Testing
         // The first service uses up the entry's work.
         #expect(try rescue("web", "light") == .rescued(count: 1))
         #expect(try places() == ["n2"] && places(of: "light") == ["n1"])
-        #expect(try checks(on: "n2").count == 2_100 && checks(on: "n1").isEmpty)
+        #expect(try checks(on: "n2").count == 7_000 && checks(on: "n1").isEmpty)
         #expect(state.changes.contains(.service(name: "web", node: "n1")))
         #expect(state.changes.contains(.service(name: "web", node: "n2")))
     }
@@ -117,6 +117,43 @@ import Testing
         try apply(.updateCheck(state.check("c", .critical)))
         try apply(registration())
         #expect(try checks(on: "n1").map(\.status) == [.critical])
+    }
+
+    @Test(arguments: [false, true])
+    func `a new check fails a move that was planned at level 12`(isRegistration: Bool) throws {
+        try apply(registration())
+        let old = try #require(try state.read { try $0.service(node: "n1", id: "web") })
+        let added = ChangeService.Action.setCheck(state.check("d", service: "web"), .keepsResult)
+        try apply(isRegistration ? registration(checks: ["d"]) : added)
+        let removal = Transaction([
+            .service(.deleteIfUnchanged, node: "n1", old.definition, index: old.modifyIndex)
+        ])
+        try state.apply(.transaction(removal))
+        #expect(try checks(on: "n1").count == 2)
+    }
+
+    @Test(arguments: 0..<3, ["far", "m1"] as [ByteString])
+    func `a removal by the catalog is remembered, and stops no delayed registration`(
+        kind: Int,
+        machine: ByteString
+    ) throws {
+        try apply(registration(), of: machine)
+        var delayed = command(registration(), of: machine, at: 2)
+        delayed.isDelayed = true
+        state.time += 1
+        let web = ServiceDefinition(id: "web", name: "web")
+        let removals: [Command] = [
+            .deregister(Deregister(node: "n1", serviceID: "web")),
+            .deregister(Deregister(node: "n1")),
+            .transaction(Transaction([.service(.delete, node: "n1", web, index: 0)])),
+        ]
+        try state.apply(removals[kind])
+        let (name, now) = (
+            machine == "m1" ? Deregistered.machine(ofNode: "n1") : machine, state.time
+        )
+        #expect(try state.read { try $0.remembers(.service("web"), of: name, unlike: "", at: now) })
+        try state.apply(.changeService(delayed))
+        #expect(try places() == ["n2"])
     }
 
     @Test func `below level 13 the command does nothing`() throws {

@@ -116,6 +116,8 @@ enum AgentHandler {
         guard case .updateCheck(let id, _, _) = input.call,
             let check = try store(for: request, on: loop).check(id)
         else { return nil }
+        let heartbeat = AgentChange.updateCheck(check, status: check.status, output: check.output)
+        if try AgentPlacement.isStray(heartbeat, client: request.client, on: loop) { return nil }
         let key = CheckKey(node: check.node, check: check.id)
         loop.replica.touch(check: key)
         var request = request
@@ -135,7 +137,7 @@ enum AgentHandler {
         let outcome = try store(for: request, on: loop).outcome(of: input.call, for: request.caller)
         guard case .change(let change) = outcome, !loop.isRetiring,
             try AgentPlacement.isOfOwnMachine(change, client: request.client, on: loop),
-            try !AgentPlacement.isRepeat(change, client: request.client, on: loop)
+            try !AgentPlacement.isStray(change, client: request.client, on: loop)
         else { return nil }
         return try keep(change, for: request, on: loop)
     }
@@ -203,6 +205,16 @@ enum AgentHandler {
         }
     }
 
+    /// A repeated deregistration succeeds. Other calls learn that they have to register again.
+    private static func response(toStray change: AgentChange) -> Response {
+        switch change {
+        case .updateCheck(let check, _, _): .unknownCheck(check.id)
+        case .maintenance(let check, _): .unknownService(check.serviceID)
+        case .registerCheck(_, let service?, _): .unknownService(service.definition.id)
+        case .deregisterService, .deregisterCheck, .registerService, .registerCheck: .empty(200)
+        }
+    }
+
     private static func perform(
         _ change: AgentChange,
         for request: Request,
@@ -210,8 +222,8 @@ enum AgentHandler {
         renewed: CheckKey?
     ) throws(StateError) -> HandlerAction {
         if let name = change.serviceName { loop.notes.subject = (.service, name) }
-        if try AgentPlacement.isRepeat(change, client: request.client, on: loop) {
-            return .respond(.empty(200))
+        if try AgentPlacement.isStray(change, client: request.client, on: loop) {
+            return .respond(response(toStray: change))
         }
         guard loop.services.pending.concern(change), change.isOf(node: loop.place.node) else {
             return try AgentChanges(request: request, loop: loop).action(

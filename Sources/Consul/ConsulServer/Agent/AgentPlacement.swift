@@ -126,27 +126,34 @@ enum AgentPlacement {
         return try others(on: loop).first { $0.node.equalsIgnoringCase(node) }?.machine ?? ""
     }
 
-    /// Whether the client's machine repeats a deregistration, and has now found another machine's
-    /// service or check. Other clients may remove that one, as operators do.
-    static func isRepeat(_ change: AgentChange, client: ClientAddress, on loop: ConsulLoop)
+    /// Whether the client's machine has lately lost its service or check, and has now found another
+    /// machine's. Other clients may change that one, as operators do.
+    static func isStray(_ change: AgentChange, client: ClientAddress, on loop: ConsulLoop)
         throws(StateError) -> Bool
     {
         let (found, items): (ServiceOwner, [Deregistered])
+        if case .maintenance(let check, _) = change, check.serviceID.bytes.isEmpty { return false }
         switch change {
-        case .deregisterService(let service):
+        case .deregisterService(let service), .registerCheck(_, let service?, _):
             (found, items) = (try owner(of: service, on: loop), [.service(service.definition.id)])
-        case .deregisterCheck(let check):
+        case .deregisterCheck(let check), .updateCheck(let check, _, _), .maintenance(let check, _):
             found = try owner(of: check, on: loop)
             items = [.check(check.id), .service(check.serviceID)]
-        case .registerService, .registerCheck, .updateCheck, .maintenance: return false
+        case .registerService, .registerCheck(_, nil, _): return false
         }
         let machine = loop.machine(of: client)
-        guard found.machine != machine else { return false }
+        guard found.machine != machine, loop.level >= .thirteen else { return false }
+        let homes = try ([loop.place.forServices] + others(on: loop)).filter {
+            $0.machine == machine
+        }
+        let names = [machine] + homes.map { Deregistered.machine(ofNode: $0.node) }
         let now = loop.replica.clock.wall().millisecondsSince1970
         return try loop.replica.read { view throws(StateError) -> Bool in
-            for item in items
-            where try view.remembers(item, of: machine, unlike: found.address, at: now) {
-                return true
+            for item in items {
+                for name in names
+                where try view.remembers(item, of: name, unlike: found.address, at: now) {
+                    return true
+                }
             }
             return false
         }

@@ -86,9 +86,13 @@ extension ApplyTransaction {
     private mutating func removeServicesAndChecks(ofNode name: ByteString) throws(StateError) {
         var services = RowPortions(under: CatalogKey(CatalogKey.service, name), in: tables.catalog)
         var serviceChecks = try CheckPortions(node: name, in: view)
+        var lostCount = 0
         while let service = try services.next(ServiceRecord.self, in: view) {
+            if try rememberLoss(of: service) { lostCount += 1 }
             try remove(service, node: name, checks: &serviceChecks)
         }
+        // A search for each service would pass the deletion marks of all earlier searches.
+        try forgetDeregistrations(count: lostCount * Deregistered.reapedMax)
         // No service is left to touch, and each search for one would pass all their deletion marks.
         let touchesOnce = entry.touchedNodes != nil
         if !touchesOnce { entry.touchedNodes = [] }

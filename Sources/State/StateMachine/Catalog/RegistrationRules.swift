@@ -37,9 +37,9 @@ extension ApplyTransaction {
 
     mutating func apply(_ command: Deregister) throws(StateError) -> ConsulOutcome {
         if !command.serviceID.bytes.isEmpty {
-            try removeService(node: command.node, id: command.serviceID)
+            try withdrawService(node: command.node, id: command.serviceID)
         } else if !command.checkID.bytes.isEmpty {
-            try removeCheck(node: command.node, id: command.checkID)
+            try withdrawCheck(node: command.node, id: command.checkID)
         } else {
             try removeNode(command.node)
         }

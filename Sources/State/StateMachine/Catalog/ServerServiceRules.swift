@@ -68,7 +68,10 @@ extension ApplyTransaction {
             return .failed(error)
         }
         if let source = target.source { try move(id, from: source.place, to: target.place) }
-        if let error = try ensureService(service, node: node) { return .failed(error) }
+        let grows = try outdatesMoves(checks, command)
+        if let error = try ensureService(service, node: node, raisesIndex: grows) {
+            return .failed(error)
+        }
         if given.replacesChecks { try removeChecks(of: service, on: node, except: checks) }
         for check in checks {
             if let error = try write(check, given.existing) { return .failed(error) }
@@ -168,7 +171,23 @@ extension ApplyTransaction {
         let needed = [WriteRight.service(node: node, id: id), .check(node: node, id: given.id)]
         if let denial = try denial(of: needed, with: rights) { return denial }
         let check = given.belonging(to: found.record.definition, on: node)
+        if try outdatesMoves([check], command) {
+            _ = try ensureService(found.record.definition, node: node, raisesIndex: true)
+        }
         return try write(check, existing).map(ConsulOutcome.failed) ?? .registered
+    }
+
+    /// Whether one of the checks is new to its service. A move that was planned at level 12 would
+    /// drop that check, unless the service's ModifyIndex rises.
+    private func outdatesMoves(_ checks: [CheckDefinition], _ command: ChangeService)
+        throws(StateError) -> Bool
+    {
+        guard !command.others.isEmpty else { return false }
+        for check in checks {
+            let old = try view.check(node: check.node, id: check.id)?.definition
+            if old?.serviceID.equalsIgnoringCase(check.serviceID) != true { return true }
+        }
+        return false
     }
 
     // MARK: Deregistering

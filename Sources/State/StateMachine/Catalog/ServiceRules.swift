@@ -4,9 +4,11 @@ internal import LogCommands
 /// Rules for services (Consul's ensureServiceTxn, deleteServiceTxn).
 extension ApplyTransaction {
     /// Writes the service if it changed. The node must exist.
+    /// - Parameter raisesIndex: whether an unchanged service is written too.
     mutating func ensureService(
         _ service: ServiceDefinition,
-        node: ByteString
+        node: ByteString,
+        raisesIndex: Bool = false
     ) throws(StateError) -> ConsulError? {
         guard let owner = try view.node(node) else { return .missingNode }
         let name = owner.definition.name
@@ -18,7 +20,7 @@ extension ApplyTransaction {
             createIndex: old?.createIndex ?? entry.index,
             modifyIndex: old?.modifyIndex ?? entry.index
         )
-        if let old, old == record { return nil }
+        if let old, old == record, !raisesIndex { return nil }
         record.modifyIndex = entry.index
         recorder?.catalog.touch(instance: service.id, node: name, was: old)
         if let old, !old.definition.name.equalsIgnoringCase(service.name) {

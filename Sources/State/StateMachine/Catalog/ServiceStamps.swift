@@ -20,6 +20,12 @@ struct ServiceStamp {
         self.address = address
     }
 
+    /// The stamp of a removal by the catalog, which supersedes nothing.
+    fileprivate init(ofLossAt address: ByteString) {
+        (acceptedAtMilliseconds, server) = (.min, "")
+        self.address = address
+    }
+
     /// Whether a change that has waited for a leader comes too late. A server keeps the order of
     /// its own changes, so only another server's clock is compared.
     func supersedes(_ command: ChangeService) -> Bool {
@@ -61,6 +67,14 @@ public enum Deregistered: Sendable {
     static let periodsKept: UInt64 = 2
     /// The most outdated rows that are deleted for a new one.
     static let reapedMax = 4
+    /// The most keys of outdated rows that are in memory at once.
+    static let portionMax = 512
+
+    /// Stands for the machine of a server's node, which its own services do not store. No address
+    /// or host name begins with a zero.
+    public static func machine(ofNode node: ByteString) -> ByteString {
+        ByteString([0] + node.lowercased.bytes)
+    }
 
     static func period(at milliseconds: Int64) -> UInt64 {
         UInt64(max(0, milliseconds) / periodMilliseconds)
@@ -128,12 +142,68 @@ extension ApplyTransaction {
     mutating func remember(_ item: Deregistered, of machine: ByteString, _ stamp: ServiceStamp)
         throws(StateError)
     {
-        let now = Deregistered.period(at: entry.timeMilliseconds)
-        try forgetDeregistrations(before: now - min(now, Deregistered.periodsKept))
-        try put(stamp, item.key(of: machine, in: now), in: tables.catalog)
+        try forgetDeregistrations(count: Deregistered.reapedMax)
+        try put(stamp, item.key(of: machine, in: currentPeriod), in: tables.catalog)
     }
 
-    private mutating func forgetDeregistrations(before period: UInt64) throws(StateError) {
+    private var currentPeriod: UInt64 { Deregistered.period(at: entry.timeMilliseconds) }
+
+    /// Removes a service that a command names by its node, and remembers that its machine lost it.
+    mutating func withdrawService(node: ByteString, id: ByteString) throws(StateError) {
+        if summary.level >= .thirteen, let service = try view.service(node: node, id: id),
+            try rememberLoss(of: service)
+        {
+            try forgetDeregistrations(count: Deregistered.reapedMax)
+        }
+        try removeService(node: node, id: id)
+    }
+
+    /// Like `withdrawService`, for a check.
+    mutating func withdrawCheck(node: ByteString, id: ByteString) throws(StateError) {
+        if summary.level >= .thirteen, let check = try view.check(node: node, id: id)?.definition {
+            let service = try view.service(node: node, id: check.serviceID)
+            var machine = check.machine
+            if let service { machine = try registrant(of: service) }
+            if let machine {
+                let stamp = ServiceStamp(ofLossAt: service?.definition.address ?? "")
+                try remember(.check(id), of: machine, stamp)
+            }
+        }
+        try removeCheck(node: node, id: id)
+    }
+
+    /// - Returns: whether it has added a row, for which the caller has to forget outdated ones.
+    mutating func rememberLoss(of service: ServiceRecord) throws(StateError) -> Bool {
+        guard summary.level >= .thirteen, let machine = try registrant(of: service) else {
+            return false
+        }
+        let key = Deregistered.service(service.definition.id).key(of: machine, in: currentPeriod)
+        try put(ServiceStamp(ofLossAt: service.definition.address), key, in: tables.catalog)
+        return true
+    }
+
+    /// The machine that has registered the service at a server, if one is known.
+    private func registrant(of service: ServiceRecord) throws(StateError) -> ByteString? {
+        if let machine = service.definition.machine { return machine }
+        return try view.stamp(of: service) == nil ? nil : Deregistered.machine(ofNode: service.node)
+    }
+
+    /// Deletes up to `count` outdated rows, in portions.
+    mutating func forgetDeregistrations(count: Int) throws(StateError) {
+        let period = currentPeriod - min(currentPeriod, Deregistered.periodsKept)
+        var left = count
+        while left > 0 {
+            let portion = min(left, Deregistered.portionMax)
+            guard try forgetDeregistrations(before: period, count: portion) == portion else {
+                break
+            }
+            left -= portion
+        }
+    }
+
+    private mutating func forgetDeregistrations(before period: UInt64, count: Int)
+        throws(StateError) -> Int
+    {
         let all = CatalogKey(CatalogKey.deregistration)
         var end = CatalogKey(CatalogKey.deregistration)
         end.buffer.append(integer: period)
@@ -142,8 +212,9 @@ extension ApplyTransaction {
         try view.scan(all.span, in: tables.catalog) { key, _ throws(StateError) in
             guard key.precedes(first.rawSpan) else { return false }
             outdated.append(key.copiedBytes())
-            return outdated.count < Deregistered.reapedMax
+            return outdated.count < count
         }
         for key in outdated { try delete(key.rawSpan, in: tables.catalog) }
+        return outdated.count
     }
 }

@@ -224,7 +224,7 @@ extension ApplyTransaction {
             if verb == .deleteIfUnchanged, !isFresh || old == nil {
                 return .failed(.serviceStale(node: node, id: service.id, deleting: true))
             }
-            try removeService(node: node, id: service.id)
+            try withdrawService(node: node, id: service.id)
             return .done
         }
     }
@@ -252,7 +252,7 @@ extension ApplyTransaction {
             if verb == .deleteIfUnchanged, !isFresh || old == nil || isRenewed {
                 return .failed(.checkStale(node: check.node, id: check.id, deleting: true))
             }
-            try removeCheck(node: check.node, id: check.id)
+            try withdrawCheck(node: check.node, id: check.id)
             return .done
         }
     }
