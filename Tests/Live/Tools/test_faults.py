@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from harness.faults.checks import EXCUSE_SECONDS, excuse, judge_appended, judge_histories, judge_indexes
+from harness.faults.checks import judge_appended, judge_histories, judge_indexes
 from harness.faults.checks import judge_vanished
 from harness.faults.clients.ephemerals import Ending
 from harness.faults.diagnosis import is_harmful, mistake
@@ -213,7 +213,7 @@ def test_a_search_that_grows_too_long_is_undecided_and_that_is_a_violation(monke
     verdict = Search(many, key_step, None).run(visits_max=5_000)
     assert not verdict.holds and not verdict.decided
     monkeypatch.setattr("harness.faults.linear.Search.run", lambda self: verdict)
-    judged = judge_histories(History(operations=[put("a", 0, 1)]), [])
+    judged = judge_histories(History(operations=[put("a", 0, 1)]))
     assert "undecided" in judged.violations[0]
 
 
@@ -236,16 +236,10 @@ def test_a_long_history_with_doubt_is_decided_quickly(seeded):
     assert time.monotonic() - began < 20
 
 
-def test_a_late_default_read_is_excused_at_an_election_only():
-    late = [put("a", 0, 1), put("b", 2, 3), read("a", 3.1, 3.2, mode="")]
-    assert judge_histories(History(operations=late), []).violations
-    assert judge_histories(History(operations=late), [20.0]).violations
-    assert not judge_histories(History(operations=late), [2.9]).violations
-    too_late = [*late[:2], read("a", 3 + EXCUSE_SECONDS + 0.1, 4, mode="")]
-    assert judge_histories(History(operations=too_late), [2.9]).violations
-    consistent = [*late[:2], read("a", 3.1, 3.2)]
-    assert excuse(consistent, [2.9]) is None
-    assert judge_histories(History(operations=consistent), [2.9]).violations
+@pytest.mark.parametrize("mode", ["", "consistent"])
+def test_no_late_read_is_excused(mode):
+    late = [put("a", 0, 1), put("b", 2, 3), read("a", 3.1, 3.2, mode=mode)]
+    assert judge_histories(History(operations=late)).violations
 
 
 def test_indexes_that_double_or_go_back_are_found():

@@ -8,9 +8,6 @@ from harness.faults.history import History, Operation
 from harness.faults.linear import Search, Step
 from harness.faults.models import key_step, lock_step, znode_step
 
-# Guarantees.md: what a default read may be late by where another leader comes early.
-EXCUSE_SECONDS = 0.4
-ELECTION_NEAR_SECONDS = 2.0
 # A node that is cut off answers its clients for this long before it sends them away.
 CUT_OFF_SECONDS = 2.0
 SLACK_SECONDS = 1.0
@@ -25,7 +22,7 @@ class Judgement:
     facts: dict[str, int]
 
 
-def judge_histories(history: History, elections: list[float]) -> Judgement:
+def judge_histories(history: History) -> Judgement:
     """Each key, znode and lock by itself: linearizability is compositional."""
     judgement = Judgement([], {})
     for key, operations in sorted(history.by_key().items()):
@@ -36,10 +33,6 @@ def judge_histories(history: History, elections: list[float]) -> Judgement:
         count(judgement, "operations judged", len(relevant))
         count(judgement, "of unknown outcome", sum(not o.known for o in relevant))
         if verdict.holds:
-            continue
-        excused = excuse(relevant, elections)
-        if excused and Search(excused, step, initial).run().holds:
-            count(judgement, "histories with a late default read at an election", 1)
             continue
         judgement.violations.append(f"{broken_promise(key, relevant)}: {key}: {verdict}" if verdict.decided
                                     else f"{key}: {verdict}")
@@ -66,22 +59,6 @@ def broken_promise(key: str, operations: list[Operation]) -> str:
 
 def count(judgement: Judgement, fact: str, by: int) -> None:
     judgement.facts[fact] = judgement.facts.get(fact, 0) + by
-
-
-def excuse(operations: list[Operation], elections: list[float]) -> list[Operation] | None:
-    """The same with default reads near an election called earlier; None if there are none."""
-    def near(o: Operation) -> bool:
-        return any(o.called - ELECTION_NEAR_SECONDS < at < o.returned + ELECTION_NEAR_SECONDS
-                   for at in elections)
-
-    late, excused = 0, []
-    for o in operations:
-        if is_default_read(o) and near(o):
-            o = Operation(o.key, o.kind, o.arguments, o.called - EXCUSE_SECONDS, o.client,
-                          o.returned, o.result, o.zxid, o.node)
-            late += 1
-        excused.append(o)
-    return excused if late else None
 
 
 def judge_indexes(history: History) -> list[str]:

@@ -7,7 +7,7 @@ import bisect
 import itertools
 from collections.abc import Iterable, Iterator
 
-from harness.faults.checks import EXCUSE_SECONDS, tells_of_write
+from harness.faults.checks import tells_of_write
 from harness.faults.history import History
 from harness.faults.records import (Abandonment, Access, Election, Instance, Invalidation, LocalRead, Multi,
                                     Notification, Publication, Renewal, Stream, Tenure, Trouble, View, Visit)
@@ -17,6 +17,8 @@ READY_SECONDS = 5.0
 TIMELY_SECONDS = 15.0
 # Beyond twice the TTL. It covers an election that no client has noticed; the simulator's limit is tighter.
 EXPIRY_SLACK_SECONDS = 25.0
+# A query's last barrier can begin this long before the end of its wait.
+QUERY_END_SECONDS = 0.4
 # A holder's thread needs a moment to notice that it was told.
 NOTICE_SECONDS = 0.25
 # A stall this long before a lock changed hands can have delayed the message to its holder.
@@ -192,8 +194,8 @@ def judge_query_results(history: History) -> Iterator[str]:
         expiry = view.called + view.wait_seconds
         has_expired = (view.index <= view.asked_index and view.returned >= expiry
                        and not any(t.began < view.returned and view.called < t.settled for t in delays))
-        is_old = missed.acknowledged < view.called - (0 if view.mode == "consistent" else EXCUSE_SECONDS)
-        is_old |= has_expired and history.stalls.exceeds(EXCUSE_SECONDS, missed.acknowledged, expiry)
+        is_old = missed.acknowledged < view.called
+        is_old |= has_expired and history.stalls.exceeds(QUERY_END_SECONDS, missed.acknowledged, expiry)
         if missed.index <= view.index or (is_old and view.mode != "stale"):
             yield (f"Fresh query results: {describe(view)} ended with index {view.index} and without write "
                    f"{missed.index}, acknowledged {view.returned - missed.acknowledged:.1f} s before")

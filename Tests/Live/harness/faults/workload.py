@@ -22,7 +22,6 @@ from harness.faults.clients.watchers import Blocker, Watcher
 from harness.faults.clients.znodes import ZnodeAppender, ZnodeClient
 from harness.faults.ending import finish
 from harness.faults.promises import judge_records
-from harness.faults.records import Election
 from harness.waiting import polls
 
 ZOOKEEPER_GROUPS = ["znodes", "ephemerals", "streams", "trees", "znode-holders"]
@@ -103,7 +102,7 @@ class Workload:
         self.history.violations += violations
 
     def judge(self) -> list[str]:
-        judgement = judge_histories(self.history, [election.noticed for election in self.history.all(Election)])
+        judgement = judge_histories(self.history)
         self.history.facts |= judgement.facts
         return [*self.history.violations, *judgement.violations, *judge_indexes(self.history),
                 *judge_vanished(self.history, self.nursery.endings), *judge_records(self.history)]
