@@ -148,12 +148,23 @@ extension CursorPosition {
 }
 
 extension Reader {
-    /// Looks a key up with a cursor, which a miss needs to prove its gap.
+    /// Looks a key up. Only a miss needs a cursor, to prove its gap, and so does damage.
     /// - Returns: nil if there is no such key.
     @unsafe
     @inline(never)
     func getSealed(_ key: RawSpan, in table: Table) throws(LMDBError) -> MDB_val? {
         guard key.byteCount > 0 else { throw .badKeySize(bytes: 0) }
+        var stored = unsafe MDB_val()
+        let code = unsafe key.withUnsafeBytes { bytes in
+            var raw = unsafe MDB_val(bytes)
+            return unsafe mdb_get(transaction, table.handle, &raw, &stored)
+        }
+        if code == 0, let seal = unsafe RowSeal(key: key, stored: stored.span, salt: table.salt),
+            unsafe seal.verifiedHash(of: stored.span) != nil
+        {
+            let start = unsafe stored.mv_data + RowSeal.byteCount
+            return unsafe MDB_val(mv_size: stored.mv_size - RowSeal.byteCount, mv_data: start)
+        }
         var position = try unsafe CursorPosition(transaction, table, isSealed: true)
         guard try position.seekSealed(key, isExact: true) else { return nil }
         return unsafe position.value
