@@ -90,6 +90,7 @@ struct EngineOpening {
             registry: registry,
             logger: logger
         )
+        try configuration.checkFounding(memberCount: parts.cluster.members.all.count)
         if !isNew { parts.warnOfIgnored(configuration, awaitsOthers: asksOthers) }
         return try Engine(parts: parts)
     }
@@ -148,9 +149,6 @@ struct EngineOpening {
 extension EngineParts {
     fileprivate func warnOfIgnored(_ configuration: ServerConfiguration, awaitsOthers: Bool) {
         let names = cluster.members.all.map(\.name)
-        if let warning = configuration.foundingWarning(among: names) {
-            logger.warning("\(warning)")
-        }
         let ignored = configuration.ignoredByMember(
             among: names,
             awaitsOthers: awaitsOthers,

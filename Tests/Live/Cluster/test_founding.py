@@ -115,11 +115,10 @@ def test_a_single_server_on_a_network_grows_once_its_settings_name_another(tmp_p
             first.arguments.append(f"--join={second.peer}")
             first.start()
             eventually(lambda: second.index("kept"), 30)
-            assert "if it lost its data; give it --join" not in first.log()
             first.stop()
             first.arguments = plain
             first.spawn()
-            first.wait_for_log("if it lost its data; give it --join")
+            assert first.process.wait(60) > 0 and "if it lost its data; give it --join" in first.log()
         finally:
             two.discard()
 

@@ -7,7 +7,7 @@ import LogCommands
 import Membership
 package import MembershipDriver
 import NodeRuntime
-import Settings
+package import Settings
 
 extension ServerConfiguration {
     /// - Parameter name: the node's name, which is taken from the data directory if that has one.
@@ -51,11 +51,13 @@ extension ServerConfiguration {
             && ensemble.servers.isEmpty
     }
 
-    /// What a member among these must change, lest it found a second cluster; nil if nothing.
-    package func foundingWarning(among members: [String]) -> String? {
-        guard staysSingle, members.count > 1 else { return nil }
-        return "this member's settings name no other server, so it would found a second cluster if "
-            + "it lost its data; give it \(Setting.join.flag) with the address of another member"
+    /// Refuses to start a member that would found a second cluster if it lost its data.
+    package func checkFounding(memberCount: Int) throws(ConfigurationError) {
+        guard staysSingle, memberCount > 1 else { return }
+        let reason =
+            "it would found a second cluster if it lost its data; give it \(Setting.join.flag) "
+            + "with the address of another member, and start it again"
+        throw .file(path: "this member's settings name no other server", reason: reason)
     }
 
     /// Describes the given settings that an existing member ignores, because they apply only to a
