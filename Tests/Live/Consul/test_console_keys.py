@@ -343,6 +343,7 @@ def test_an_import_of_keys_overwrites_only_what_its_preview_showed(server, reade
     page = reader.open(server, "keys/load/")
     begin(reader, "Import", "consul kv export")
     for content, message in {text.replace("b24=", "on").encode(): 'load/é: "value" must be in base64',
+                             b'[{"key": "load/old"}]': 'load/old: "value" is missing',
                              text[:-1].encode(): "Invalid JSON at line 17", text.encode("latin-1"): "Save it as UTF-8",
                              text.replace("\n", "\r\n").encode("utf-16"): "This creates 1 key."}.items():
         choose(reader, content)
@@ -449,6 +450,23 @@ def test_a_token_gets_no_value_that_it_may_not_read_and_is_named_by_its_descript
         reader.sees("You may not undo this. Permission denied")
         expect(page.locator("tbody tr", has_text="shop/web/banner").locator("td:last-child")).to_have_text(["", ""])
         assert reader.findings() == []
+    finally:
+        guarded.discard()
+
+
+def test_a_folder_is_not_exported_in_part_without_a_token(tmp_path, reader):
+    guarded = guarded_server(tmp_path).start()
+    try:
+        rules = 'key_prefix "" { policy = "list" } key "blue/secret" { policy = "deny" }'
+        request(guarded, "PUT", "acl/policy", {"Name": "most", "Rules": rules}, MANAGEMENT)
+        request(guarded, "PUT", "acl/token/00000000-0000-0000-0000-000000000002",
+                {"Policies": [{"Name": "most"}]}, MANAGEMENT)
+        for key in ("blue/open", "blue/secret"):
+            put_key(guarded, key, b"x", token=MANAGEMENT)
+        reader.open(guarded, "keys/blue/")
+        reader.button("Continue without a token").click()
+        reader.button("Export").click()
+        reader.sees("Nothing was exported: sign in")
     finally:
         guarded.discard()
 

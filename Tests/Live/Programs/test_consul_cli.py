@@ -202,7 +202,7 @@ def test_odd_names_are_imported_exported_and_deleted_by_one_rule(shell):
         assert "leads out of the keys" in shell(line, code=1)
     assert "leads out of the keys" in shell("roost kv put ../agent/reload", code=64)
     assert "Nothing was imported" in shell(f"consul kv import {entries('x/db', 'x/db/.')}", code=1)
-    shell(f"roost kv import {entries('p//q/c', 'p//q/odd')}")
+    shell(f"roost kv import --yes {entries('p//q/c', 'p//q/odd')}")
     assert shell("consul kv get p//q/odd") == "1\n"
     assert [key["key"] for key in json.loads(shell("consul kv export p//q/c"))] == ["p//q/c", "p/q/c"]
     shell("consul kv delete p//q/c; roost kv delete --recursive p//")

@@ -64,7 +64,7 @@ def test_a_file_that_powershell_saved_is_imported_under_a_prefix(consul, name, t
     file.write_text(json.dumps(awkward("app"), indent=4, ensure_ascii=False), encoding, newline="\r\n")
     assert text(consul, "kv", "import", "--dry-run", "--prefix", name, f"@{file}") == "checked 7 keys\n"
     assert not stored(consul, name)
-    assert objects(consul, "kv", "import", f"-prefix={name}/", f"@{file}") == [{"Imported": 7}]
+    assert objects(consul, "kv", "import", "--yes", f"-prefix={name}/", f"@{file}") == [{"Imported": 7}]
     assert exported(consul, name) == awkward(f"{name}/app")
 
 
@@ -81,13 +81,34 @@ def test_nothing_is_imported_from_a_file_that_is_bad_at_its_end(consul, name, tm
 
 
 @pytest.mark.roost_only
+def test_an_entry_without_a_value_is_refused(consul, name):
+    put(consul, f"kv/{name}/a", data="x")
+    data = json.dumps([entry(f"{name}/new"), {"key": f"{name}/a"}])
+    assert b'"value" is missing' in run(consul, "kv", "import", data, code=1).stderr
+    assert exported(consul, name) == [entry(f"{name}/a")]
+    run(consul, "kv", "import", json.dumps([{"key": f"{name}/a", "value": ""}, {"Key": f"{name}/b", "Value": None}]))
+    assert exported(consul, name) == [entry(f"{name}/a", b""), entry(f"{name}/b", b"")]
+
+
+@pytest.mark.roost_only
+@pytest.mark.parametrize("doubtful", [entry("apps//k"), entry("/k"), {**entry("k"), "flag": 7},
+                                      {"key": "k", "value": "true"}], ids=["odd", "renamed", "member", "plain"])
+def test_an_import_that_warns_needs_consent(consul, name, doubtful):
+    words = ("kv", "import", "--prefix", name, json.dumps([entry("first"), doubtful]))
+    said = run(consul, *words, code=1).stderr
+    assert b"warning" in said and b"add --yes" in said and not stored(consul, name)
+    run(consul, *words, "--yes")
+    assert len(exported(consul, name)) == 2
+
+
+@pytest.mark.roost_only
 def test_names_that_no_path_leads_to_are_kept_or_refused(consul, name):
     entries = [entry(f"{name}/.hidden"), entry(f"{name}//k", bytes(300_000)), entry(f"{name}/plain")]
     too_long = json.dumps([*entries, entry(f"{name}//long", bytes(500_000))]).encode()
     for options in ([], ["--dry-run"]):
         assert "txn_max_req_len" in error(consul, "kv", "import", *options, "-", stdin=too_long, code=2)
     assert not stored(consul, name)
-    run(consul, "kv", "import", "-", stdin=json.dumps(entries).encode())
+    run(consul, "kv", "import", "--yes", "-", stdin=json.dumps(entries).encode())
     assert exported(consul, name) == entries
     # Both prefixes lead to all of them, as they do for a listing.
     assert [exported(consul, f"{name}/{end}") for end in "./"] == [entries, entries]
@@ -107,8 +128,8 @@ def test_an_import_keeps_to_the_servers_limits_and_names_the_key_that_is_denied(
         said = error(server, "kv", "import", json.dumps([entry("app/c"), entry("z")]), code=2, CONSUL_HTTP_TOKEN=token)
         assert "importing 'z'" in said and "Permission denied" in said and "0 of 2 keys" in said
         # This token is not told the limits.
-        assert "txn_max_req_len" in error(server, "kv", "import", json.dumps([entry("app//d", bytes(2000))]), code=2,
-                                          CONSUL_HTTP_TOKEN=token)
+        assert "txn_max_req_len" in error(server, "kv", "import", "--yes", json.dumps([entry("app//d", bytes(2000))]),
+                                          code=2, CONSUL_HTTP_TOKEN=token)
         put(server, f"kv/z?token={ROOT}")
         assert json.loads(text(server, "kv", "export", "app/", CONSUL_HTTP_TOKEN=token)) == [entries[2], entries[1]]
         done = run(server, "kv", "export", code=1, CONSUL_HTTP_TOKEN=token)

@@ -439,6 +439,12 @@ def test_a_session_that_takes_its_keys_along_says_so(scene):
     assert "precious" in scene.run(advice.strip()).stdout
 
 
+def test_a_refused_deletion_says_how_to_delete_the_key_alone(scene):
+    scene.reset()
+    done = scene.run("roost kv delete shop -R")
+    assert done.returncode == 64 and "for the key alone write shop without --recursive" in done.stderr, done
+
+
 def test_a_rewind_refuses_to_bring_back_a_neighbour(scene):
     scene.reset()
     scene.ask("DELETE", "kv/shopfloor/plan")

@@ -255,7 +255,8 @@ struct KeyDelete: ClientCommand {
                 throw error
             }
         } else if !prefix, let open = OpenPrefix(subject) {
-            try open.refuseNeighbours(among: await client.quiet.keys(open.name, separator: "/"))
+            let keys = try await client.quiet.keys(open.name, separator: "/")
+            try open.refuseNeighbours(among: keys, takesOneKey: true)
         }
         if key.hasSuffix("*") {
             Terminal.printError("warning: * is not a wildcard; give the prefix and --recursive")

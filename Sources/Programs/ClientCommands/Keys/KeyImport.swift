@@ -14,7 +14,8 @@ struct KeyImport: ClientCommand {
             Keys are set in batches: if the server fails or refuses midway, repeat the import. \
             Values are in base64. The command says how many keys it has overwritten, \
             and how to undo that. If the server keeps no history, overwriting needs --yes, or \
-            your answer at a terminal.
+            your answer at a terminal. So does data that causes a warning, such as the name \
+            a//b, which clients cannot read, or an entry without its "value".
 
             Exit code 5: invalid or cut off; 6: not an export. Nothing is imported then.
 
@@ -29,7 +30,7 @@ struct KeyImport: ClientCommand {
     @Argument(help: "@FILE, - for stdin, or JSON.") var data: String
     @Option(help: "Put this and a slash before each key.") var prefix: String?
     @Flag(help: "Only check the data.") var dryRun = false
-    @Flag(name: [.short, .long], help: "Do not ask before keys are overwritten for good.")
+    @Flag(name: [.short, .long], help: "Import despite warnings, and overwrite keys for good.")
     var yes = false
     @OptionGroup var options: ClientOptions
 
@@ -43,7 +44,8 @@ struct KeyImport: ClientCommand {
             }
         }
         let job = try ImportJob(ImportSource(data), prefix: prefix ?? "", cleansNames: false)
-        let count = try await job.check(for: client)
+        let (count, hasWarned) = try await job.examine(for: client)
+        if !dryRun, !yes, hasWarned { try Consent.require("Import despite these warnings?") }
         if !dryRun, !yes { try await job.requireUndoOrConsent(at: client.quiet) }
         if !dryRun { try await job.write(count: count, to: client) }
         if options.json { return try Terminal.json([dryRun ? "Checked" : "Imported": count]) }
@@ -77,20 +79,23 @@ package struct ImportJob {
     }
 
     private func isRenamed(_ given: ExportedKey, as entry: ExportedKey) -> Bool {
-        cleansNames && entry.key.bytes.count != folder.utf8.count + given.key.bytes.count
+        entry.key.bytes.count != folder.utf8.count + given.key.bytes.count
     }
 
-    private func warnIfOdd(_ given: ExportedKey, storedAs entry: ExportedKey) {
-        if isRenamed(given, as: entry) {
-            Terminal.printError("warning: '\(given.key)' is imported as '\(entry.key)'")
-        } else if !ConsulClient.hasExactPath(key: entry.key.text) {
-            Terminal.printError("warning: clients cannot read '\(entry.key)' by this name")
-        }
+    private func warning(about given: ExportedKey, storedAs entry: ExportedKey) -> String? {
+        if isRenamed(given, as: entry) { return "'\(given.key)' is imported as '\(entry.key)'" }
+        if ConsulClient.hasExactPath(key: entry.key.text) { return nil }
+        return "clients cannot read '\(entry.key)' by this name"
     }
 
     /// Checks the whole export against the server's limits, and returns the number of keys.
     package func check(for client: ConsulClient) async throws -> Int {
-        var count = 0
+        try await examine(for: client).count
+    }
+
+    fileprivate func examine(for client: ConsulClient) async throws -> (count: Int, hasWarned: Bool)
+    {
+        var (count, hasOddName) = (0, false)
         var longest = (key: "", bytes: 0)
         // This is the largest entry that needs a transaction because no URL can express its name.
         var longestTransaction = (key: "", bytes: 0)
@@ -104,7 +109,10 @@ package struct ImportJob {
                 let reason = "the key of entry \(count) must have 1 to \(keyBytesMax) bytes"
                 throw CommandFailure.damaged(path: source.name, reason: reason)
             }
-            warnIfOdd(given, storedAs: entry)
+            if let text = warning(about: given, storedAs: entry) {
+                Terminal.printError("warning: \(text)")
+                hasOddName = true
+            }
             if isRenamed(given, as: entry) { renamed[entry.key] = given.key }
             if entry.value.count > longest.bytes { longest = (entry.key.text, entry.value.count) }
             if !ConsulClient.hasExactPath(key: entry.key.text) {
@@ -128,7 +136,7 @@ package struct ImportJob {
         {
             throw CommandFailure.exceedsTransaction(what: "checking '\(longestTransaction.key)'")
         }
-        return count
+        return (count, hasOddName || !source.warnings.isEmpty)
     }
 
     /// Throws if two entries would get the same name, since the later would silently replace the
@@ -140,7 +148,8 @@ package struct ImportJob {
             guard let other = renamed[name], other != given.key else { return }
             throw CommandFailure.usage(
                 "'\(other)' and '\(given.key)' would both be imported as '\(name)'; remove one, or "
-                    + "keep both names with roost kv import. Nothing was imported"
+                    + "keep both names with roost kv import"
+                    + (cleansNames ? "" : " without --prefix") + ". Nothing was imported"
             )
         }
     }

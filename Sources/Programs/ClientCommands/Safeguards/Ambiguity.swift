@@ -63,13 +63,17 @@ package struct OpenPrefix {
         key.utf8.dropFirst(name.utf8.count).first.map { $0 != UInt8(ascii: "/") } ?? false
     }
 
-    package func refuseNeighbours(among keys: [String]) throws(CommandFailure) {
+    /// - Parameter takesOneKey: whether the command, without --recursive, acts on a single key.
+    package func refuseNeighbours(among keys: [String], takesOneKey: Bool = false)
+        throws(CommandFailure)
+    {
         guard let other = keys.first(where: isNeighbour) else { return }
         let (word, folder) = (SoughtName.quoted(name), SoughtName.quoted(name + "/"))
+        let single = takesOneKey ? "for the key alone write \(word) without --recursive, " : ""
         throw .usage(
-            "\(word) also takes keys such as '\(other)', so nothing was changed; for the folder "
-                + "alone write \(folder) --recursive, and for all keys that begin like this, "
-                + "--prefix \(word)"
+            "\(word) also takes keys such as '\(other)', so nothing was changed; \(single)for the "
+                + "folder alone write \(folder) --recursive, and for all keys that begin like "
+                + "this, --prefix \(word)"
         )
     }
 }

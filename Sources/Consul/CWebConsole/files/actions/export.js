@@ -1,5 +1,6 @@
 // Saves a folder of keys or a subtree of znodes as a file.
 
+import { call, stored } from '../core/api.js';
 import { fromText } from '../core/bytes.js';
 import { h } from '../core/dom.js';
 import { count, name, size } from '../core/format.js';
@@ -7,14 +8,27 @@ import { FILE_BYTES_MAX, keysText, znodesText } from '../data/archive.js';
 import { REPLACEMENT, readFolder } from '../data/batches.js';
 import { readSubtree } from '../data/subtree.js';
 import { isMasked } from '../data/znodes.js';
+import { host } from '../widgets/account.js';
 import { announce, ask } from '../widgets/dialog.js';
 import { download } from '../widgets/value.js';
 import { previewOf, refusalView, skipsView } from './preview.js';
+
+/**
+ * Servers do not tell the anonymous token what they leave out, so its rights decide.
+ * @param {string} folder
+ */
+async function needsToken(folder) {
+  if (!host.ACLsEnabled || stored('token')) return false;
+  const body = JSON.stringify([{ Resource: 'key', Access: 'read-prefix', Segment: folder }]);
+  const [{ AccessorID, Allow }] = await call('POST', 'internal/acl/explain', { body });
+  return AccessorID === '00000000-0000-0000-0000-000000000002' && !Allow;
+}
 
 /** @param {string} folder */
 export async function exportFolder(folder) {
   const { entries, isFiltered } = await readFolder(folder);
   if (isFiltered) throw new Error('Nothing was exported: the folder has keys that your token may not read.');
+  if (await needsToken(folder)) throw new Error('Nothing was exported: sign in with a token that may read all keys.');
   if (entries.some(({ Key }) => Key.includes(REPLACEMENT))) {
     throw new Error('Nothing was exported: the folder has names that are no UTF-8. Use roost snapshot save.');
   }

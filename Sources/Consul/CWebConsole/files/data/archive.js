@@ -137,9 +137,10 @@ export async function readKeys(file) {
   const keys = (await objectsOf(file)).map(({ key, flags, value, ...others }, index) => {
     if (others.h) throw new Error('It has znodes. Import it under “Znodes”.');
     if (!key || typeof key !== 'string') throw new Error(`Entry ${index + 1} has no "key" with a name.`);
-    // Beside unknown fields, an absent value is more likely misspelt than empty.
-    const given = value === undefined && !Object.keys(others).length ? '' : value;
+    // Only a folder needs no value. Beside unknown fields, an absent one is likely misspelt.
+    const given = value === undefined && key.endsWith('/') && !Object.keys(others).length ? '' : value;
     return named(key, () => {
+      if (given === undefined) throw new Error('"value" is missing. For an empty value write "value": "".');
       const Flags = String(checkedFlags(String(flags || 0)));
       return { Key: keyName(key), Flags, Value: checkedBase64(given, 'value') };
     });
