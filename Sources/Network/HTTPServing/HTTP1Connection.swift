@@ -213,7 +213,11 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     private func deliverNext(in turn: inout LoopTurns.Turn, _ context: ChannelHandlerContext) {
         let demand = receiver.demand
         guard decoder.hasInput else { return awaitInput(demand) }
-        guard takesParts(demand) else { return state = .ready }
+        guard takesParts(demand) else {
+            state = .ready
+            if isInputClosed, demand == .nothingForLong { limitWait() }
+            return
+        }
         if decoder.isWithinBody, !mayContinue(&turn, context) { return awaitTurn() }
         guard holdsMemory(for: demand, context) else { return awaitMemory(context) }
         guard let part = decoder.next() else { return awaitInput(demand) }
@@ -235,16 +239,18 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         state = .ready
         if requestShare != nil, demand == .request, !decoder.hasInput { requestShare = nil }
         guard isInputClosed, demand != .nothing else { return }
-        // A TLS client that has sent close_notify takes no data, and waits for the same.
-        if demand == .nothingForLong, !isSecure,
-            bytesAhead > 0 || responseStart == writtenBytes &+ writer.byteCount
-        {
-            if bytesAhead == 0 { probeClient() }
-            return
-        }
+        if demand == .nothingForLong { return limitWait() }
         guard decoder.hasInput else { return close() }
         dropInput()
         receiver.receive(.malformed(.head(.badRequest())))
+    }
+
+    /// Ends the wait of a client that has closed its sending side, now or soon.
+    private func limitWait() {
+        guard bytesAhead == 0 else { return }
+        // A TLS client that has sent close_notify takes no data, and waits for the same.
+        guard !isSecure, responseStart == writtenBytes &+ writer.byteCount else { return close() }
+        probeClient()
     }
 
     /// Finds out whether a waiting client has gone, or has only closed its sending side: both send

@@ -98,6 +98,15 @@ import TimeLiterals
         #expect(!port.channel.isActive)
     }
 
+    @Test(arguments: ["\r\n", TestPort.request("b")])
+    func `bytes behind a waiting request do not hide that its client has gone`(more: String) throws {
+        port.endDemand = .nothingForLong
+        try port.send(TestPort.request("a") + more)
+        port.channel.pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
+        port.channel.embeddedEventLoop.advanceTime(by: .seconds(13))
+        #expect(try output() == "HTTP/1." && !port.channel.isActive)
+    }
+
     @Test func `a client that closes its side ends its stream`() throws {
         port.endDemand = .nothingForLong
         try port.send(TestPort.request("a"))
