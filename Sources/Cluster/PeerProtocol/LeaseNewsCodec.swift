@@ -6,7 +6,7 @@ import Replica
 
 /// What a follower tells the leader about its clients' leases.
 ///
-///     news:    | count | (index, change) * count | count | (claimed lease) * count |
+///     news:    | count | (index, change) * count | count | (claimed lease, age) * count |
 ///     change:  0 started | lease | duration | holder |
 ///              1 timed   | lease | duration | deadline 8 | wait |
 ///              2 ended   | lease |
@@ -25,7 +25,10 @@ enum LeaseNewsCodec {
             write(indexed.change, to: &writer)
         }
         writer.varint(UInt64(news.claims.count))
-        for lease in news.claims { write(lease, to: &writer) }
+        for claim in news.claims {
+            write(claim.lease, to: &writer)
+            writer.varint(UInt64(clamping: claim.ageMilliseconds.milliseconds))
+        }
     }
 
     private static func write(_ change: LeaseChange, to writer: inout ByteWriter) {
@@ -69,7 +72,10 @@ enum LeaseNewsCodec {
             let index = LogIndex(try reader.varint())
             news.changes.append(IndexedLeaseChange(try change(&reader), at: index))
         }
-        for _ in 0..<(try reader.count(bytesMin: 2)) { news.claims.append(try lease(&reader)) }
+        for _ in 0..<(try reader.count(bytesMin: 3)) {
+            let lease = try lease(&reader)
+            news.claims.append(LeaseClaim(lease, age: try milliseconds(&reader)))
+        }
         return news
     }
 

@@ -137,7 +137,7 @@ import Testing
         ]
         var requests = Self.requests()
         requests.news.changes = changes.map { IndexedLeaseChange($0, at: LogIndex(300)) }
-        requests.news.claims = [.check(key), .consul("")]
+        requests.news.claims = [LeaseClaim(.check(key), age: 300), LeaseClaim(.consul(""), age: 0)]
         let frame = try Self.decode(PeerFrame.requests(requests).encoded())
         let read: ForwardedRequests? = if case .requests(let read) = frame { read } else { nil }
         #expect(read?.news == requests.news && read?.heartbeats == requests.heartbeats)

@@ -37,6 +37,10 @@ import TimeLiterals
             hear(.started(lease, durationMilliseconds: 10_000), from: server)
         }
 
+        mutating func hearClaim(of lease: Lease, age: Milliseconds, from server: NodeID) {
+            tasks.update(LeaseNews(claims: [LeaseClaim(lease, age: age)]), of: server, now: 0)
+        }
+
         /// The second in which the first lease ends; nil if none does.
         mutating func end(_ each: (inout LeaderTasks, MonotonicTime) -> Void) -> Int64? {
             for time in stride(from: Int64(0), to: 200_000, by: 100) {
@@ -79,18 +83,38 @@ import TimeLiterals
         heartbeats.consul = ["s"]
         leader.hearStart(of: Self.consul, from: other)
         leader.tasks.renew(heartbeats, through: own, now: 0)
-        leader.tasks.update(LeaseNews(claims: [Self.consul]), of: other, now: 0)
+        leader.hearClaim(of: Self.consul, age: 0, from: other)
         #expect(leader.end(whileBusy: other) == 14)
     }
 
     @Test func `a new leader keeps what a busy server claims, and all for an older one`() {
         var (unclaimed, claimed) = (Leader(Self.session), Leader(Self.session))
         var older = unclaimed
-        claimed.tasks.update(LeaseNews(claims: [Self.session]), of: own, now: 0)
+        claimed.hearClaim(of: Self.session, age: 0, from: own)
         #expect(unclaimed.end(whileBusy: own) == 10)
         #expect(claimed.end(whileBusy: own) == 130)
         #expect(older.end(whileBusy: own, isOlder: true) == 130)
         #expect(older.holders == [.server(own)])
+    }
+
+    @Test(arguments: [false, true])
+    func `a new leader gives a lease to the server that heard it last`(isStaleFirst: Bool) {
+        var leader = Leader(Self.consul)
+        if isStaleFirst { leader.hearClaim(of: Self.consul, age: 9_000, from: other) }
+        leader.hearClaim(of: Self.consul, age: 2_000, from: own)
+        leader.hearClaim(of: Self.consul, age: 9_000, from: other)
+        var living = leader
+        #expect(leader.end(whileBusy: other) == 14)
+        #expect(living.end(whileBusy: own) == 130)
+    }
+
+    @Test func `a renewal overrules all earlier and later claims`() {
+        var (leader, heartbeats) = (Leader(Self.consul), Heartbeats())
+        heartbeats.consul = ["s"]
+        leader.hearClaim(of: Self.consul, age: 9_000, from: other)
+        leader.tasks.renew(heartbeats, through: own, now: 0)
+        leader.hearClaim(of: Self.consul, age: 0, from: other)
+        #expect(leader.end(whileBusy: other) == 14)
     }
 
     @Test func `late news of an earlier connection does not take a session back`() {

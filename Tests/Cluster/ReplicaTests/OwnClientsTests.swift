@@ -44,6 +44,21 @@ import TimeLiterals
         (heartbeats.zooKeeper, heartbeats.checks) = ([SessionID(1)], [key])
         clients.renew(heartbeats, now: 0)
         clients.follow(report(start(session), .ended(.check(key)), start(.critical(key))), now: 0)
-        #expect(clients.tick(isBusy: true, now: 0).flatMap(\.claims) == [.critical(key)])
+        let claims = clients.tick(isBusy: true, now: 0).flatMap(\.claims)
+        #expect(claims == [LeaseClaim(.critical(key), age: 0)])
+    }
+
+    @Test func `any server claims its clients at a new leader, ever more rarely`() {
+        var (clients, heartbeats) = (OwnClients(), Heartbeats())
+        heartbeats.consul = ["s"]
+        clients.followLeader(of: Term(1), now: 0)
+        clients.renew(heartbeats, now: 0)
+        clients.followLeader(of: Term(1), now: 500)
+        #expect(clients.tick(isBusy: false, now: 500) == [])
+        clients.followLeader(of: Term(2), now: 1_000)
+        let claims = clients.tick(isBusy: false, now: 1_000).flatMap(\.claims)
+        #expect(claims == [LeaseClaim(.consul("s"), age: 1_000)])
+        let times: [MonotonicTime] = [1_500, 2_000, 21_000, 30_000, 31_000]
+        #expect(times.map { clients.tick(isBusy: false, now: $0).count } == [0, 1, 1, 0, 1])
     }
 }

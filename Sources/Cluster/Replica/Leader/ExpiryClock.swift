@@ -27,12 +27,14 @@ package struct ExpiryClock<Lease: Hashable> {
         var index: LogIndex
         /// Whether `silence.server` is certain for this holder, so that a hint does not change it.
         var isServerCertain = false
+        /// When `silence.server` last heard the client, if only its claim says that it did.
+        var claimedAt: MonotonicTime?
         /// The bucket in which the lease is queued; its entries in other buckets are stale.
         var bucket: Int64 = 0
 
         mutating func assign(to server: NodeID, isCertain: Bool) {
             guard isCertain || !isServerCertain else { return }
-            (silence.server, isServerCertain) = (server, isCertain)
+            (silence.server, isServerCertain, claimedAt) = (server, isCertain, nil)
         }
     }
 
@@ -71,11 +73,13 @@ package struct ExpiryClock<Lease: Hashable> {
             return
         }
         let deadline = now + (remainder ?? duration)
+        let claimedAt = timers[lease]?.claimedAt
         timers[lease] = Timer(
             durationMilliseconds: duration,
             silence: LeaseSilence(since: now, deadline: deadline, server: server(of: lease)),
             holder: holder,
-            index: index
+            index: index,
+            claimedAt: claimedAt
         )
         enqueue(lease, until: deadline)
         removeStale()
@@ -105,6 +109,18 @@ package struct ExpiryClock<Lease: Hashable> {
 
     mutating func assign(_ lease: Lease, to server: NodeID, isCertain: Bool = false) {
         timers[lease]?.assign(to: server, isCertain: isCertain)
+    }
+
+    /// The server that heard the client last gets the lease. A claim yields to a start or renewal
+    /// that this leader has seen.
+    mutating func claim(_ lease: Lease, for server: NodeID, heardAt: MonotonicTime) {
+        guard let timer = timers[lease] else { return }
+        if let owner = timer.silence.server {
+            guard let claimedAt = timer.claimedAt, owner == server || heardAt > claimedAt
+            else { return }
+        }
+        timers[lease]?.silence.server = server
+        timers[lease]?.claimedAt = heardAt
     }
 
     /// Whether a state after this index has the lease.

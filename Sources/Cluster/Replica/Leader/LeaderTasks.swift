@@ -140,9 +140,8 @@ struct LeaderTasks {
                 leases.assign(lease, to: server, isCertain: !lease.isRenewedAnywhere)
             }
         }
-        // A client that has renewed at another server has left the one that claims it.
-        for lease in news.claims where leases.server(of: lease) == nil {
-            leases.assign(lease, to: server)
+        for claim in news.claims {
+            leases.claim(claim.lease, for: server, heardAt: now - claim.ageMilliseconds)
         }
     }
 

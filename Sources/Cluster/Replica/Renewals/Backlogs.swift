@@ -29,6 +29,12 @@ extension Consensus {
         backlogs.follow(applied: node.status().applied, now: monotonic)
         tasks.excuses.advance(to: monotonic, at: node.id)
         let since = busySince
+        // A member that sends no news may have heard a client later than this one.
+        if reachableLeader != nil, let term = leadership?.term,
+            levelControl.peers.keys.allSatisfy({ knowsLeaseNews($0) })
+        {
+            backlogs.clients.followLeader(of: term, now: monotonic)
+        }
         for news in backlogs.clients.tick(isBusy: since != nil, now: monotonic) {
             guard let leader = reachableLeader else { break }
             if leader == node.id {
