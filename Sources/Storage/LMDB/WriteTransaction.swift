@@ -73,6 +73,10 @@ public struct WriteTransaction: ~Copyable {
     /// the process at a failure. `commit` does that too; call this to announce a result before it.
     package func verifyOverflow() { buffered?.verifyOverflow() }
 
+    /// Ends the process if an overflow file has lost a page. Call this before reporting an error:
+    /// a page that is lost while a row is decoded makes a sound state look damaged.
+    package func verifyOverflowAfterError() { buffered?.verifyOverflowAfterError() }
+
     /// Rolls back, like dropping the value.
     public consuming func abort() {}
 

@@ -87,9 +87,14 @@ public final class Machine {
         let committed = entries.span
         for offset in committed.indices {
             let firstChange = batch.changes.count
+            let outcome: Outcome
+            do throws(StateError) { outcome = try batch.apply(committed[offset]) } catch {
+                batch.transaction.verifyOverflowAfterError()
+                throw error
+            }
             applied.append(
                 AppliedEntry(
-                    outcome: try batch.apply(committed[offset]),
+                    outcome: outcome,
                     index: batch.summary.clientIndex,
                     changes: firstChange..<batch.changes.count
                 )

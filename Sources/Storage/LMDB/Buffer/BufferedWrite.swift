@@ -40,6 +40,8 @@ final class BufferedWrite {
 
     func verifyOverflow() { draft.owned.arena.verifyIfGrown() }
 
+    func verifyOverflowAfterError() { draft.owned.arena.verify() }
+
     /// Releases the write lock. Call this once, after `commit` or instead of it.
     func end() { buffer.end() }
 
