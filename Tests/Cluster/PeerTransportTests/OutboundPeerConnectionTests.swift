@@ -142,7 +142,8 @@ import Testing
     /// Its frames and snapshots would end the other.
     @Test func `nodes refuse each other if one cannot apply the other's level`() async throws {
         let pair = try await Pair()
-        pair.second.links.update { $0.raise(to: ClusterLevel(13)) }
+        let unknown = try #require(ClusterLevel.newest.next)
+        pair.second.links.update { $0.raise(to: unknown) }
         #expect(try await refusal(of: pair.first, by: pair.second) == .failed)
         try await pair.stop()
     }

@@ -38,8 +38,12 @@ import VirtualReplica
     {
         let client = try node.connect()
         try client.request("PUT", path, body)
-        #expect(try client.received() == "")
-        try node.raiseLevel()
+        // The status names no level that the log lacks.
+        for level in (2...ClusterLevel.newest.number).map(ClusterLevel.init) {
+            #expect(try client.received() == "")
+            node.replica.sharedStatus.update { $0.level = level }
+            try node.replica.leaderProposes(RaiseLevel(to: level).encode(CommandHeader()))
+        }
         #expect(TestAnswer(try client.received()).status == 200)
         #expect(try client.ask("GET", "/v1/health/service/web").body.contains("north"))
     }

@@ -42,11 +42,12 @@ import Watches
     }
 
     @Test func `a move that would fail again asks for no new plan`() throws {
-        try register(check: "b", on: "n1")
         var plan = try makePlan()
+        try register(check: "b", on: "n1")
         #expect(try perform(&plan) == 2)
         #expect(!plan.isOutdated)
         #expect(try services(on: "n1") == ["a", "c"])
+        #expect(try makePlan().command == nil)
     }
 
     /// An entry that was refused for its size kept all later services from moving.

@@ -28,24 +28,14 @@ import Testing
 
     @Test func `a level that this version does not know is refused, and nothing changes`() throws {
         let state = try StateFixture()
-        try raise(state)
-        try raise(state, to: .three)
-        try raise(state, to: .four)
-        try raise(state, to: .five)
-        try raise(state, to: .six)
-        try raise(state, to: .seven)
-        try raise(state, to: .eight)
-        try raise(state, to: .nine)
-        try raise(state, to: .ten)
-        try raise(state, to: .eleven)
-        try raise(state, to: .twelve)
+        for number in 2...ClusterLevel.newest.number { try raise(state, to: ClusterLevel(number)) }
         let before = state.machine.summary
         let next = try #require(ClusterLevel.newest.next)
         #expect(throws: StateError.newerLevel(found: next, newest: .newest)) {
             try raise(state, to: next)
         }
         #expect(state.machine.summary == before)
-        #expect(throws: StateError.newerLevel(found: .twelve, newest: .one)) {
+        #expect(throws: StateError.newerLevel(found: .newest, newest: .one)) {
             try Machine(
                 environment: state.environment,
                 tables: state.tables,
@@ -53,7 +43,7 @@ import Testing
             )
         }
         let text = StateError.newerLevel(found: next, newest: .newest).description
-        #expect(text.contains("level 13") && text.contains("up to 12"))
+        #expect(text.contains("level \(next)") && text.contains("up to \(ClusterLevel.newest)"))
     }
 
     @Test(arguments: [(ClusterLevel.four, ["a", "b", "c"]), (.five, ["c", "b"])])

@@ -124,9 +124,11 @@ import Testing
         summary.encode(into: &again)
         #expect(try StateSummary(decoding: again.bytes.rawSpan) == summary)
         writer = ByteWriter()
-        for field in UInt64(1)...20 { writer.integer(field == 1 ? 14 : field) }
+        let next = try #require(ClusterLevel.newest.next)
+        let format = UInt64(next.number) + 1
+        for field in UInt64(1)...20 { writer.integer(field == 1 ? format : field) }
         let newer = writer.bytes
-        #expect(throws: StateError.newerLevel(found: ClusterLevel(13), newest: .twelve)) {
+        #expect(throws: StateError.newerLevel(found: next, newest: .newest)) {
             try StateSummary(decoding: newer.rawSpan)
         }
     }

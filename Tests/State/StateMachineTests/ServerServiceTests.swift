@@ -185,7 +185,7 @@ import Testing
         try apply(registration(named: name))
         try rescue("web")
         let actions: [ChangeService.Action] = [
-            registration(checks: []), .deregister("web"), .removeCheck("c"),
+            registration(checks: [], tagCount: 1), .deregister("web"), .removeCheck("c"),
             .setCheck(state.check("added", service: "web"), .keepsResult),
             .updateCheck(state.check("c", .critical)),
         ]

@@ -18,7 +18,8 @@ enum Crowd: Hashable {
     case unindexedCatalog
     /// The tokens and binding rules of the auth method "m".
     case logins
-    /// The catalog with held keys and ephemeral znodes, and a restore that lacks its last step.
+    /// The catalog, and a restore of it that lacks only its last step. From level 13 on there are
+    /// also held keys and ephemeral znodes, which survive the restore.
     case staged
 
     static let padding = String(repeating: "x", count: 8_000)
@@ -44,7 +45,7 @@ enum Crowd: Hashable {
         case .logins: try addLogins(count, to: state)
         case .staged:
             try addCatalog(count, to: state)
-            try addHoldings(count, to: state)
+            if level >= .thirteen { try addHoldings(count, to: state) }
             try stageOwnRows(in: state)
         }
         state.time += 3_600_000
