@@ -99,7 +99,8 @@ import TimeLiterals
     }
 
     @Test(arguments: ["\r\n", TestPort.request("b")])
-    func `bytes behind a waiting request do not hide that its client has gone`(more: String) throws {
+    func `bytes behind a waiting request do not hide that its client has gone`(more: String) throws
+    {
         port.endDemand = .nothingForLong
         try port.send(TestPort.request("a") + more)
         port.channel.pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
