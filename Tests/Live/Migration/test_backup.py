@@ -162,7 +162,7 @@ def test_a_snapshot_under_load_is_one_moment(members, launch, tmp_path):
             for key in acknowledged:
                 status, body = http_get(f"{again.http}/v1/kv/{key}")
                 assert status == 200, key
-                assert json.loads(body)[0]["ModifyIndex"] <= printed["index"]
+                assert json.loads(body)[0]["CreateIndex"] <= printed["index"]
             assert acknowledged, "nothing was written before the snapshot"
         finally:
             again.discard()

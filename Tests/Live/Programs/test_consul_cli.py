@@ -200,14 +200,14 @@ def test_odd_names_are_imported_exported_and_deleted_by_one_rule(shell):
     for line in (f"consul kv import -prefix=p {entries('../x')}", "consul kv export ../agent/self",
                  "consul kv get -keys ../agent/self", "consul watch -type=key -key=../agent/self"):
         assert "leads out of the keys" in shell(line, code=1)
-    assert "leads out of the keys" in shell("roost kv put ../agent/reload", code=64)
+    assert "leads out of the keys" in shell("roost kv put ../agent/reload 1", code=64)
     assert "Nothing was imported" in shell(f"consul kv import {entries('x/db', 'x/db/.')}", code=1)
     shell(f"roost kv import --yes {entries('p//q/c', 'p//q/odd')}")
     assert shell("consul kv get p//q/odd") == "1\n"
     assert [key["key"] for key in json.loads(shell("consul kv export p//q/c"))] == ["p//q/c", "p/q/c"]
     shell("consul kv delete p//q/c; roost kv delete --recursive p//")
     shell("roost kv delete --recursive p//q/c", code=64)
-    shell("roost kv put p//r 1; roost kv delete p//r")
+    shell("roost kv put p//r 1", code=64)
     shell("roost kv get p/r", code=1)
     assert shell("consul kv get -keys -recurse").split() == ["p/q/a/b", "p/q/c", "p/q/d/", "p/q/f"]
     rules = 'key_prefix "" { policy = "list" } key "p/q/c" { policy = "deny" }'
