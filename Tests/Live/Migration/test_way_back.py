@@ -169,9 +169,12 @@ def test_skip_acl_opens_a_server_unless_an_older_version_has_ignored_the_line(ma
     assert lets_strangers_write(server) and "skipACL" not in server.check().stderr
 
 
-def test_a_setting_that_stands_twice_is_named_without_its_values(launch, tmp_path):
+def test_a_setting_that_stands_twice_is_refused_without_its_values(launch, tmp_path):
     file = tmp_path / "roost.json"
     file.write_text('{"logLevel": "info", "logLevel": "info",\n"saslUsers": "a:first",\n"saslUsers": "a:second"}')
-    server = launch(arguments=[f"--config={file}"])
-    for said in (server.log(), error(server, "config", "check", "--config", file, code=0)):
+    binary = launch().binary
+    for words in (["config", "check"], ["server", "--data-dir", tmp_path / "data"]):
+        done = subprocess.run([binary, *words, "--config", file], capture_output=True, text=True, timeout=60)
+        said = done.stdout + done.stderr
+        assert done.returncode > 0, said
         assert re.search(r"line 2: .*saslUsers.* line 3", said) and not re.search("logLevel|a:first|a:second", said)

@@ -337,7 +337,8 @@ def test_a_server_goes_back_to_0_12_and_returns(release, tmp_path, request):
         expected[f"start/{server.starts}"] = origin.encode()
         return write(server, expected)
 
-    stop(run(None, "state is new"))
+    stop(run(release, "state is new"))
+    stop(run(None, "state closed cleanly"))
     roost_log(server, "downgrade", "--to", "0.12.0")
     stop(run(release, "state closed cleanly"))
     run(None, "state closed cleanly").kill()
