@@ -37,9 +37,9 @@ def leave_zookeepers_data(server, behind=False):
                     ignore=shutil.ignore_patterns("*.10000010?") if behind else None)
 
 
-def follow_the_advice(server):
+def follow_the_advice(server, *flags):
     command = re.search(r"roost (import zookeeper .* --name n\d+)", server.check().stderr)[1]
-    printed = subprocess.check_output([binary_of("roost"), *shlex.split(command)], text=True, timeout=120)
+    printed = subprocess.check_output([binary_of("roost"), *shlex.split(command), *flags], text=True, timeout=120)
     assert "roost server --zoo-cfg" in printed
 
 
@@ -242,7 +242,7 @@ def test_a_streamed_snapshot_starts_another_server(make):
     other = make("admin.snapshot.enabled=false")
     (other.data / "version-2").mkdir()
     (other.data / f"version-2/snapshot.{streamed.headers['last_zxid'][2:]}").write_bytes(streamed.content)
-    follow_the_advice(other)
+    follow_the_advice(other, "--force")  # a snapshot has no logs
     with other.start().client() as client:
         assert [client.get(path) for path in paths] == znodes
     assert ask_for_snapshot(other).status_code == 503
