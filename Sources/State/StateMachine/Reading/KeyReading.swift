@@ -102,6 +102,11 @@ extension StateView {
         from start: [UInt8] = [],
         _ body: (borrowing KeyEntryView) throws(StateError) -> ScanStep
     ) throws(StateError) {
+        // In the table, the search for such a prefix would pass all deleted keys that begin alike.
+        if prefix.byteCount > NameKey.sharedBytes, try isIndexed(prefix.copiedBytes(), in: .keys) {
+            _ = try visitIndexed(prefix: prefix.copiedBytes(), from: start, body)
+            return
+        }
         let shared = prefix.extracting(first: min(prefix.byteCount, NameKey.sharedBytes))
         var cursor = try cursor(in: tables.keys, prefixBytes: shared.byteCount)
         let first = start.isEmpty ? shared.copiedBytes() : Array(start.prefix(NameKey.sharedBytes))
