@@ -33,7 +33,9 @@ import Testing
                 let small = try cost(of: entry, in: states[0])
                 let large = try cost(of: entry, in: states[1])
                 let figures: Comment = "\(kind) in \(entry.crowd): \(small), then \(large)"
-                #expect(large.heapBytes <= small.heapBytes + slackBytes, figures)
+                // A move has two changes for each check: at the new node, and at the old one.
+                let slack = kind == .changeService ? 2 * slackBytes : slackBytes
+                #expect(large.heapBytes <= small.heapBytes + slack, figures)
                 // The lower limit shows that the command has met its crowd.
                 let growth = Double(large.steps + 1) / Double(small.steps + 1)
                 #expect((entry.isLinear ? 2...11 : 0...1.1).contains(growth), figures)
