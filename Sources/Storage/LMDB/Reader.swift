@@ -29,7 +29,8 @@ public struct Reader: ~Escapable {
     @_lifetime(copy self)
     public func get(_ key: RawSpan, in table: Table) throws(LMDBError) -> RawSpan? {
         if layers.concern(table), key.byteCount > 0 {
-            if let row = layers.find(key, in: table) { return row.value }
+            let hash = KeyIndex.hash(key, in: table)
+            if let row = layers.find(key, hash: hash, in: table) { return row.value }
             if layers.hideFile(in: table) { return nil }
         }
         if isSealed, table.salt != 0 {
@@ -47,6 +48,22 @@ public struct Reader: ~Escapable {
         case MDB_BAD_VALSIZE: throw .badKeySize(bytes: key.byteCount)
         default: throw LMDBError(code, .get)
         }
+    }
+
+    /// Like `get`, but quicker for a key that has no row. One search of the file also proves the
+    /// gap, and the layers' indexes reach the processor's cache meanwhile.
+    @_lifetime(copy self)
+    package func get(likelyAbsent key: RawSpan, in table: Table) throws(LMDBError) -> RawSpan? {
+        guard isSealed, table.salt != 0, key.byteCount > 0, !layers.hideFile(in: table) else {
+            return try get(key, in: table)
+        }
+        let hash = KeyIndex.hash(key, in: table)
+        layers.prefetch(hash)
+        var position = try unsafe CursorPosition(transaction, table, isSealed: true)
+        let isStored = try position.seekSealed(key, isExact: true)
+        if let row = layers.find(key, hash: hash, in: table) { return row.value }
+        guard isStored else { return nil }
+        return unsafe _overrideLifetime(position.value.span, copying: self)
     }
 
     /// Finds where the data file holds the value of `key`. The value must be in overflow pages,

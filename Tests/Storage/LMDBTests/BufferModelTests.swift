@@ -236,6 +236,8 @@ private final class BufferTrial {
                     value = stored.copiedBytes()
                 }
                 guard value == rows[key] else { throw Mismatch(what: "\(who): a value") }
+                guard try reader.get(likelyAbsent: key.rawSpan, in: table)?.copiedBytes() == value
+                else { throw Mismatch(what: "\(who): a value that was not expected") }
             }
             let highest = try reader.highestKey(in: table)
             guard !highest.lexicographicallyPrecedes(keys.last ?? []) else {

@@ -199,6 +199,10 @@ private final class DamagedFile {
                 return place % 2 == 1 && found.hasSameBytes(as: value.rawSpan)
             }
             judge { reader in
+                let found = try reader.get(likelyAbsent: key.rawSpan, in: table)?.copiedBytes()
+                return found == (place % 2 == 1 ? value : nil)
+            }
+            judge { reader in
                 var cursor = try reader.cursor(in: table)
                 let isPast = place / 2 == Self.rowCount
                 guard try cursor.seek(atOrAfter: key.rawSpan) else { return isPast }

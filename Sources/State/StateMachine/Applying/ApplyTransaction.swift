@@ -79,6 +79,17 @@ struct ApplyTransaction: ~Copyable {
         return value
     }
 
+    /// Whether a key that is about to be created has a row. It is charged like `row`.
+    func isTaken(_ key: RawSpan, in table: Table) throws(StateError) -> Bool {
+        do throws(LMDBError) {
+            let byteCount = try transaction.reader.get(likelyAbsent: key, in: table)?.byteCount
+            charge(rowBytes: byteCount ?? 0)
+            return byteCount != nil
+        } catch {
+            throw .storage(error)
+        }
+    }
+
     /// See `uncountedView`.
     @_lifetime(borrow self) @inline(__always)
     func uncountedRow(_ key: RawSpan, in table: Table) throws(StateError) -> RawSpan? {

@@ -42,7 +42,7 @@ extension ApplyTransaction {
         guard PathRule.isValid(path.rawSpan) else { return .failed(.badArguments) }
         var key = KeyBuffer()
         appendKey(path.rawSpan, to: &key)
-        if try row(key.span, in: tables.znodes) != nil {
+        if try isTaken(key.span, in: tables.znodes) {
             let isKept = operation.options.contains(.keepsExisting)
             return isKept ? .existed(path: ByteString(path)) : .failed(.nodeExists)
         }

@@ -33,10 +33,15 @@ struct Layers {
     }
 
     /// The newest version of the row, or its mark; nil if no layer has one.
-    func find(_ key: RawSpan, in table: Table) -> BufferedRow? {
-        let hash = KeyIndex.hash(key, in: table)
+    /// - Parameter hash: the key's `KeyIndex.hash`.
+    func find(_ key: RawSpan, hash: UInt64, in table: Table) -> BufferedRow? {
         if let row = active.find(key, hash: hash, in: table) { return row }
         return active.emptied.contains(table) ? nil : frozen.find(key, hash: hash, in: table)
+    }
+
+    func prefetch(_ hash: UInt64) {
+        active.index?.prefetch(hash)
+        frozen.index?.prefetch(hash)
     }
 }
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import CLMDB
 internal import Synchronization
 
 /// Answers most lookups in a layer by one word, instead of a walk down a tree that misses the
@@ -40,6 +41,10 @@ struct KeyIndex {
         let start = unsafe UnsafeMutableRawPointer(bitPattern: UInt(word & Self.addressMask))
         return .maybe(unsafe start.map { unsafe BufferedRow(at: $0) })
     }
+
+    /// Starts to load the hash's word into the processor's cache, and does not wait for it.
+    @inline(__always)
+    func prefetch(_ hash: UInt64) { unsafe roost_prefetch(words + place(of: hash)) }
 
     /// - Parameter row: nil if the key's row was taken out.
     func set(_ row: BufferedRow?, for hash: UInt64) {

@@ -63,6 +63,8 @@ struct TableSet: Equatable {
 struct LayerCursor {
     private let root: RowNode?
     private var position: (leaf: RowNode, place: Int)?
+    /// The leaf's place in its parent, through which the next leaf is found without a search.
+    private var parent: (node: RowNode, place: Int)?
 
     init(root: RowNode?) { self.root = root }
 
@@ -74,13 +76,27 @@ struct LayerCursor {
     }
 
     mutating func seek(atOrAfter key: RawSpan) {
-        position = root?.first(from: key, isInclusive: true)
+        parent = nil
+        position = root?.first(from: key, isInclusive: true, parent: &parent)
     }
 
     mutating func advance() {
         guard let (leaf, place) = position else { return }
         leaf.verify()
         guard place + 1 == leaf.count else { return position = (leaf, place + 1) }
-        position = root?.first(from: leaf[row: place].key, isInclusive: false)
+        leave(leaf)
+    }
+
+    @inline(never)
+    private mutating func leave(_ leaf: RowNode) {
+        parent?.node.verify()
+        if let (node, place) = parent, place + 1 < node.count {
+            (parent, position) = ((node, place + 1), (node[child: place + 1], 0))
+            if place + 2 < node.count { node[child: place + 2].prefetch() }
+        } else {
+            let last = leaf[row: leaf.count - 1]
+            position = root?.first(from: last.key, isInclusive: false, parent: &parent)
+        }
+        position?.leaf.prefetchKeys()
     }
 }

@@ -222,6 +222,7 @@ struct LayerDraft {
         while !node.isLeaf {
             let place = node.childPlace(for: key)
             var child = node[child: place]
+            child.prefetch()
             if child.transaction != transaction {
                 child = try replace(child)
                 node[child: place] = child

@@ -1,3 +1,4 @@
+internal import CLMDB
 import Invariants
 
 /// A node of a layer's B+tree, in a `RowArena`. Only the transaction that made it changes it.
@@ -16,6 +17,7 @@ struct RowNode {
     static let byteCount = 256
     static let slotCount = 30
     private static let childrenMax = slotCount / 2
+    private static let cacheLineBytes = 64
 
     private struct Header {
         var transaction: UInt32
@@ -231,7 +233,12 @@ struct RowNode {
     }
 
     /// The first row of the tree below that is above the key, or equal to it if `isInclusive`.
-    func first(from key: RawSpan, isInclusive: Bool) -> (leaf: RowNode, place: Int)? {
+    /// - Parameter parent: gets the place of the row's leaf, unless that is this node.
+    func first(
+        from key: RawSpan,
+        isInclusive: Bool,
+        parent: inout (node: RowNode, place: Int)?
+    ) -> (leaf: RowNode, place: Int)? {
         verify()
         guard !isLeaf else {
             let (place, isFound) = search(key)
@@ -239,10 +246,27 @@ struct RowNode {
             return first < count ? (self, first) : nil
         }
         for place in childPlace(for: key)..<count {
-            let found = self[child: place].first(from: key, isInclusive: isInclusive)
+            parent = (self, place)
+            let child = self[child: place]
+            let found = child.first(from: key, isInclusive: isInclusive, parent: &parent)
             if found != nil { return found }
         }
         return nil
+    }
+
+    /// Starts to load the whole node into the processor's cache, and does not wait for it.
+    @inline(__always)
+    func prefetch() {
+        for offset in stride(from: 0, through: Self.byteCount, by: Self.cacheLineBytes) {
+            unsafe roost_prefetch(start + offset)
+        }
+    }
+
+    /// Starts to load the keys of the node's rows.
+    @inline(__always)
+    func prefetchKeys() {
+        guard isAllInMemory else { return }
+        for place in 0..<count { unverifiedRow(at: place).prefetchKey() }
     }
 
     /// The last row of the tree below. No node of a tree is empty.
