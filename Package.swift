@@ -131,7 +131,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         StateMachine Watches Workers ZooKeeperAuth ZooKeeperProtocol
         """,
         "ZooKeeperAuthTests": "", "ZooKeeperConfigurationTests": "", "ZooKeeperProtocolTests": "",
-        "ZooKeeperServerTests": "Crypto NIOEmbedded TimeLiterals VirtualReplica",
+        "ZooKeeperServerTests": "Crypto NIOEmbedded SeededRandom TimeLiterals VirtualReplica",
     ],
     "Consul": [
         "AgentAPI": """

@@ -41,6 +41,7 @@ package struct ClientPorts {
             ConnectionDrainer(retire: frontEnd.retire, remains: frontEnd.hasConnections),
             for: .clientsAndProbes,
             initializeCertified: { try frontEnd.initialize($0, subject: $1.subjectID) },
+            initializePlain: { try frontEnd.initialize($0, carrier: Listener.carrier) },
             initialize: { try frontEnd.initialize($0) }
         )
         frontEnd.ports = (listener.port("zookeeper") ?? -1, listener.port("zookeeper-secure") ?? -1)

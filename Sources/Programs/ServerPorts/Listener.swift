@@ -84,13 +84,21 @@ package struct Listener: Service {
 
     private init(drainer: ConnectionDrainer) { self.drainer = drainer }
 
+    /// Gives a channel the same options as `bootstrap` does.
+    static let carrier = SocketCarrier.duplicating {
+        $0.channelOption(.allowRemoteHalfClosure, value: true)
+            .channelOption(.maxMessagesPerRead, value: PortLimits.readsPerTurnMax)
+    }
+
     /// Binds the sockets; clients wait until `accept`.
+    /// - Parameter initializePlain: replaces `initialize` at a port that never has TLS.
     static func bind(
         _ endpoints: [ListenerEndpoint],
         _ loops: ClientLoops,
         _ drainer: ConnectionDrainer,
         for users: AcceptingPort = .clients,
         initializeCertified: (@Sendable (any Channel, CertificateFacts) throws -> Void)?,
+        initializePlain: (@Sendable (any Channel) throws -> Void)? = nil,
         initialize: @escaping @Sendable (any Channel) throws -> Void
     ) async throws(StartupError) -> Listener {
         var listener = Listener(drainer: drainer)
@@ -98,6 +106,7 @@ package struct Listener: Service {
             switch endpoint.place {
             case nil: continue
             case .port(let port):
+                let initialize = (port.security == nil ? initializePlain : nil) ?? initialize
                 let bound = try await bind(port, on: loops, for: users) { channel, certificate in
                     guard let certificate, let initializeCertified else {
                         return try initialize(channel)

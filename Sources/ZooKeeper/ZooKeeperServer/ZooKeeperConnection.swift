@@ -42,6 +42,9 @@ final class ZooKeeperConnection {
     private var isResumeScheduled = false
     /// Formats the response to a four-letter word.
     var reportJob: WorkerJob?
+    /// Nil if the connection never moves to another loop.
+    var ticket: ConnectionMove.Ticket?
+    var placement: Placement
 
     /// - Parameter subject: the subject of the client's verified certificate.
     init(loop: ZooKeeperLoop, frontEnd: ZooKeeperFrontEnd, subject: String?) {
@@ -55,8 +58,10 @@ final class ZooKeeperConnection {
         frames = FrameReader(of: client, writes: writes)
         dispatcher = RequestDispatcher(of: client, meter: meter, output: output, writes: writes)
         turn = loop.turns.begin(at: .zero)
+        placement = Placement(home: loop.window.loop, in: loop.window)
     }
 
+    var watches: ClientWatches { dispatcher.watches }
     var limits: ZooKeeperLimits { loop.settings.limits }
     private var isAttached: Bool { client.slot.rawValue != .max }
 
@@ -69,6 +74,31 @@ final class ZooKeeperConnection {
         client.slot = replica.attach(self)
         client.connected(from: context?.remoteAddress)
         loop.add(self)
+        loop.traffic.connectionsAccepted += 1
+    }
+
+    /// Makes this the twin of a connection on another loop; see `ConnectionMove`.
+    func continueSession(of identity: ZooKeeperClient.Identity, _ statistics: ConnectionStatistics)
+    {
+        client.slot = replica.attach(self)
+        client.identity = identity
+        meter.adopt(statistics)
+        loop.add(self)
+        state.sessionContinued()
+        bindSession()
+    }
+
+    /// The twin has got the socket, and what was read from it.
+    func arrived(with unparsed: InputBuffer) {
+        input = unparsed
+        state.parsed(mustWait: true)
+        progressedAt = loop.now
+        client.session.restartRenewals()
+        client.touch(at: progressedAt)
+        loop.eventLoop.assumeIsolated().execute {
+            self.resumeIfStalled()
+            self.send()
+        }
     }
 
     func closed() {
@@ -135,7 +165,7 @@ final class ZooKeeperConnection {
     // MARK: Input
 
     /// Runs `body` while a view is open, after everything that led to it was delivered.
-    private func withView(_ body: () -> Void) {
+    func withView(_ body: () -> Void) {
         do throws(LMDBError) { try replica.begin() } catch {
             loop.logger.error("failed to read the state", metadata: ["error": "\(error)"])
             return close(.failed)
@@ -189,13 +219,21 @@ final class ZooKeeperConnection {
     @inline(__always)
     func handle(frame: RawSpan) -> FrameResult {
         if state.phase == .greeting { return Handshake(connection: self).connect(frame) }
-        if output.arrears != nil { return .wait }
+        if output.arrears != nil || placement.phase != .staying { return .wait }
         if output.unsentBytes >= limits.unsentBytesMax, let context { output.send(by: context) }
         let mayRespond =
             output.isWritable || output.hasUnfinishedResponse
             || frames.isOverfull && output.reserveUnread(canWait: true)
         guard isAttached, mayRespond else { return .wait }
-        return dispatcher.handle(frame, on: self)
+        let result = dispatcher.handle(frame, on: self)
+        if ticket != nil, case .handled = result {
+            placement.requestHandled(
+                in: loop.window,
+                isPipelined: writes.pipeline.count + Int(meter.unmeasuredReads) > 1,
+                hasHeavyWatches: watches.areHeavy
+            )
+        }
+        return result
     }
 
     /// Parses what has waited. A view must be open.
@@ -207,6 +245,9 @@ final class ZooKeeperConnection {
     private func parse(_ buffer: inout ByteBuffer, isNew: Bool) {
         followRules()
         let now = loop.microseconds
+        if ticket != nil, loop.window.hasEnded(at: now) {
+            frontEnd.advanceWindow(of: loop, to: now)
+        }
         input.willParse(at: now, isNew: isNew, hasWaited: state.willParse())
         meter.arrivedAt = input.arrivedAt
         turn = loop.turns.begin(at: now)
@@ -283,13 +324,14 @@ final class ZooKeeperConnection {
 
     func attachSession(timeoutMilliseconds: Int32) {
         guard case .reply = state.sessionAttached(hasUnparsed: !input.isEmpty) else { return }
-        replica.bind(
-            session: client.session.id,
-            connection: client.session.header.connection,
-            to: client.slot
-        )
+        bindSession()
         meter.sessionAttached()
         write(client.session.attached(timeoutMilliseconds: timeoutMilliseconds))
+    }
+
+    private func bindSession() {
+        let header = client.session.header
+        replica.bind(session: header.session, connection: header.connection, to: client.slot)
     }
 
     /// Refuses an unknown session or a wrong password, which the client takes for an expiry. As in
@@ -336,6 +378,7 @@ final class ZooKeeperConnection {
         case .send:
             output.send(by: context)
             checkBacklog()
+            if placement.phase == .draining { ConnectionMove(connection: self).offerIfDrained() }
         case .sendLast:
             let written = output.sendLast(by: context)
             written.assumeIsolated().whenComplete { _ in self.close() }
@@ -359,6 +402,7 @@ final class ZooKeeperConnection {
         let isRecent = time - progressedAt < ListeningClock.excusedMillisecondsMax
         if isHeldBack, isRecent, state.phase == .open { client.touch(at: time) }
         if state.phase == .closing { send() }
+        if placement.phase != .staying { ConnectionMove(connection: self).callOff() }
         if frames.isFrameLate(at: time, on: self) { return close(.slowRequest) }
         let age = loop.silence(since: meter.statistics.connectedAt, until: time)
         switch state.sweep(age: age, timeout: limits.sessionlessMilliseconds) {
@@ -411,7 +455,8 @@ final class ZooKeeperConnection {
     /// Closes without waiting for what is unsent.
     func close(_ reason: CloseReason? = nil) {
         if let reason { recordCloseReason(reason) }
-        if case .closeChannel = state.close() { context?.close(promise: nil) }
+        guard case .closeChannel = state.close() else { return }
+        if let context { context.close(promise: nil) } else { release() }
     }
 
     /// Counts and logs why the server closes the connection. Only the first reason counts.
@@ -448,71 +493,10 @@ extension ZooKeeperConnection: LoopClient {
         complete(tag, completion.seen(at: replica.deliveredIndex))
     }
 
-    func complete(_ tag: UInt32, _ completion: Completion) {
-        guard case .respond(let request) = writes.pipeline.completed(tag, completion) else {
-            return
-        }
-        respond(to: request, completion)
-        respondToCompleted()
-    }
-
-    private func respondToCompleted() {
-        while let next = writes.pipeline.nextCompleted() {
-            respond(to: next.request, next.completion)
-        }
-    }
-
-    private func respond(to request: RequestPipeline.Request, _ completion: Completion) {
-        if case .reconfig = request.opcode, case .reconfig(let pending) = request.detail,
-            case .barrier(let index) = completion
-        {
-            return respond(to: request, pending.completion(at: index))
-        }
-        if loop.watch.isOn { meter.report(request, completion, paths: writes.pipeline.paths) }
-        if loop.audit != nil { client.audit.write(request, completion) }
-        guard state.acceptsResponses else { return }
-        let before = output.unsentBytes
-        let zxid: Int64?
-        let action: ResponseAction
-        switch completion {
-        case .applied(let index, let outcome):
-            let index = Int64(bitPattern: index)
-            zxid = index
-            if case .znode(.sessionAttached) = outcome { loop.usage.resumedSessions += 1 }
-            action = output.write { out in out.respond(to: request, outcome, zxid: index) }
-        case .barrier(let index):
-            // The zxid must not be lower than one that the client has already seen.
-            let index = max(Int64(bitPattern: index), meter.statistics.lastZxid)
-            zxid = index
-            action = output.write { out in out.respond(toSync: request, zxid: index) }
-        case .refused(let refusal):
-            let index = Int64(bitPattern: output.arrears?.zxid ?? replica.deliveredIndex)
-            zxid = nil
-            action = output.write { out in out.respond(to: request, refusal, zxid: index) }
-        }
-        perform(action)
-        let bytes = output.unsentBytes - before
-        guard bytes > 0 else { return }
-        meter.recordReply(zxid: zxid, at: MonotonicTime(truncating: replica.deliveredAt))
-        meter.measure(request, sentBytes: bytes, paths: writes.pipeline.paths)
-        // The reply to a connect request has been counted already.
-        if case .createSession = request.opcode { return }
-        meter.countSent(bytes)
-    }
-
-    private func perform(_ action: ResponseAction) {
-        switch action {
-        case .none: return
-        case .attachSession(let timeout): attachSession(timeoutMilliseconds: timeout)
-        case .refuseSession: refuseSession()
-        case .closeWhenSent(let reason): closeWhenSent(reason)
-        case .drop: drop(.failed)
-        }
-    }
-
     func watchFired(_ event: ZnodeWatchEvent) {
         guard state.acceptsResponses else { return }
         replica.wantsFlush(client.slot)
+        placement.watchFired()
         let isSent = writes.pipeline.watchFired(event) == .send
         if isSent { write(event) }
         if !event.acl.isWorldReadable { output.arrears?.unjudged.insert(event.acl) }
@@ -524,6 +508,7 @@ extension ZooKeeperConnection: LoopClient {
     func watchesFired(_ run: WatchEventRun) {
         guard state.acceptsResponses else { return }
         replica.wantsFlush(client.slot)
+        placement.watchFired()
         if !DeferredDeliveries(connection: self).add(run) { closeWhenSent(.overloaded) }
     }
 

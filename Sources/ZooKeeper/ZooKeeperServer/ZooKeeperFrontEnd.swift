@@ -1,5 +1,5 @@
 package import Clocks
-import Listeners
+package import Listeners
 import LogCommands
 package import Logging
 package import NIOCore
@@ -14,11 +14,13 @@ package final class ZooKeeperFrontEnd: Sendable {
     let probes: NodeProbes
     private let sessionIDs: SessionIDGenerator
     private let logger: Logger
+    private let threadUsage: @Sendable () -> ThreadUsage
     private let gate = ProbeGate(recognize: ProbeWords.recognize)
     private let state = Mutex(State())
 
     private struct State {
         var loops: [NIOLoopBound<ZooKeeperLoop>] = []
+        var choice = LoopChoice()
         var connectionsByAddress: [String: Int] = [:]
         /// ZooTrace's default mask; it is kept and shown, and traces nothing.
         var traceMask: Int64 = 306
@@ -44,8 +46,10 @@ package final class ZooKeeperFrontEnd: Sendable {
         probes: NodeProbes,
         clock: LoopClock,
         randomWord: @escaping @Sendable () -> UInt64,
+        threadUsage: @escaping @Sendable () -> ThreadUsage = { .current },
         logger: Logger
     ) {
+        self.threadUsage = threadUsage
         self.settings = settings
         self.probes = probes
         self.logger = logger
@@ -59,15 +63,19 @@ package final class ZooKeeperFrontEnd: Sendable {
 
     /// Prepares an event loop; called on it, once, before its first connection.
     package func open(_ replica: ReplicaHandle, on eventLoop: any EventLoop) {
-        let loop = ZooKeeperLoop(
-            replica: replica,
-            eventLoop: eventLoop,
-            settings: settings,
-            sessionIDs: sessionIDs,
-            logger: logger
-        )
-        let bound = NIOLoopBound(loop, eventLoop: eventLoop)
-        state.withLock { $0.loops.append(bound) }
+        let bound = state.withLock { state in
+            let loop = ZooKeeperLoop(
+                number: state.loops.count,
+                replica: replica,
+                eventLoop: eventLoop,
+                settings: settings,
+                sessionIDs: sessionIDs,
+                logger: logger
+            )
+            let bound = NIOLoopBound(loop, eventLoop: eventLoop)
+            state.loops.append(bound)
+            return bound
+        }
         Self.keepSweeping(bound)
     }
 
@@ -82,20 +90,30 @@ package final class ZooKeeperFrontEnd: Sendable {
 
     /// Adds the connection's handler to an accepted channel; called on the channel's loop, after
     /// the handlers of TLS were added.
-    /// - Parameter subject: the subject of the client's verified certificate.
-    package func initialize(_ channel: any Channel, subject: String? = nil) throws {
+    /// - Parameters:
+    ///   - subject: the subject of the client's verified certificate.
+    ///   - carrier: lets the connection move between loops; nil if the channel has other handlers.
+    package func initialize(
+        _ channel: any Channel,
+        subject: String? = nil,
+        carrier: SocketCarrier? = nil
+    ) throws {
         guard let loop = loop(of: channel) else { throw ZooKeeperRejection.noPort }
         let address = ClientAddress(channel.remoteAddress)
+        let place = AddressPlace { [self] in released(address) }
         try gate.admit(
             channel,
             isWithinLimits: {
                 guard admit(address) else { return false }
                 // The handler gets no event from a channel that never becomes active.
-                channel.closeFuture.whenComplete { [self] _ in released(address) }
+                place.hold(until: channel.closeFuture)
                 return true
             },
             serve: { _ in
                 let connection = ZooKeeperConnection(loop: loop, frontEnd: self, subject: subject)
+                if let carrier, self.loops.count > 1 {
+                    connection.ticket = ConnectionMove.Ticket(carrier: carrier, place: place)
+                }
                 try channel.pipeline.syncOperations.addHandler(connection)
             },
             refuse: { [limit = settings.limits.connectionsPerAddressMax] in
@@ -139,6 +157,11 @@ package final class ZooKeeperFrontEnd: Sendable {
         for bound in loops where bound.eventLoop !== loop.eventLoop {
             bound.eventLoop.execute { bound.value.dropHolder(of: session) }
         }
+    }
+
+    func advanceWindow(of loop: ZooKeeperLoop, to now: PreciseTime) {
+        let usage = threadUsage()
+        state.withLock { loop.window.advance(to: now, usage: usage, &$0.choice) }
     }
 
     var loops: [NIOLoopBound<ZooKeeperLoop>] { state.withLock { $0.loops } }

@@ -45,8 +45,10 @@ extension ZooKeeperConnection: ChannelDuplexHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        let reason = SocketErrorText.text(error)
-        loop.logger.debug("connection failed", metadata: ["error": "\(reason)"])
+        loop.logger.debug(
+            "connection failed",
+            metadata: ["error": "\(SocketErrorText.text(error))"]
+        )
         close()
     }
 }

@@ -25,15 +25,17 @@ struct LoopReport: Sendable {
         usage = loop.usage
         times = loop.times
         closings = loop.closings.counts
-        connectionCount = loop.connections.count
-        outstandingCount = loop.connections.values.reduce(0) { $0 + $1.writes.pipeline.count }
+        // A twin has no channel while the connection that it copies is still reported.
+        let served = loop.connections.values.filter { $0.context != nil }
+        connectionCount = served.count
+        outstandingCount = served.reduce(0) { $0 + $1.writes.pipeline.count }
         watchCount = loop.replica.watches.reportedCount
         if source == .connections || source == .sessions {
-            connections = loop.connections.values.map(ConnectionReport.init)
+            connections = served.map(ConnectionReport.init)
         }
         guard source == .watches else { return }
         watches = loop.replica.watches.listing
-        for connection in loop.connections.values {
+        for connection in served {
             sessions[connection.client.slot] = connection.client.session.id
         }
     }
