@@ -263,6 +263,24 @@ struct LoopChoiceTests {
         #expect(advice([(0, 90, 0), (0, 30, 1_000), (1, 30, 1_100)]) == .gather)
     }
 
+    @Test(arguments: [(35, 0), (44, 1)])
+    func `a loop that hardly sleeps on a busy machine sends its guests home`(
+        queuedPercent: Int,
+        spreadCount: Int
+    ) {
+        var (window, choice) = (LoopWindow(loop: 0), LoopChoice())
+        for number: Int64 in 0...1 {
+            let usage = ThreadUsage(
+                microseconds: number * 53_000,
+                queuedMicroseconds: number * Int64(queuedPercent) * 1_000,
+                majorFaults: 0
+            )
+            let time = PreciseTime(microsecondsSinceBoot: number * 100_000)
+            window.advance(to: time, usage: usage, &choice)
+        }
+        #expect(window.spreadCount == spreadCount)
+    }
+
     @Test func `a loop that waits for the disk sends its guests home`() {
         var (window, choice) = (LoopWindow(loop: 0), LoopChoice())
         for (number, faults) in [0, 1, 9].enumerated() {

@@ -57,12 +57,17 @@ struct LoopWindow {
         start.map { now - $0.time >= PlacementLimits.windowMicroseconds } ?? true
     }
 
-    /// Begins the next window. A loop that has waited for the disk counts as fully busy.
+    /// Begins the next window. A loop counts as fully busy if it has waited for the disk, or has
+    /// hardly slept because other programs take the processors.
     mutating func advance(to now: PreciseTime, usage: ThreadUsage, _ choice: inout LoopChoice) {
         guard let (began, before) = exchange(&start, with: (now, usage)) else { return }
-        let share = 100 * (usage.microseconds - before.microseconds) / (now - began).microseconds
-        let hasWaited = usage.majorFaults - before.majorFaults >= PlacementLimits.waitingFaultsMin
-        let percent = hasWaited ? 100 : Int(share)
+        let length = (now - began).microseconds
+        let running = 100 * (usage.microseconds - before.microseconds) / length
+        let queued = 100 * (usage.queuedMicroseconds - before.queuedMicroseconds) / length
+        let isHeldUp =
+            usage.majorFaults - before.majorFaults >= PlacementLimits.waitingFaultsMin
+            || running + queued >= PlacementLimits.sleeplessPercentMin
+        let percent = isHeldUp ? 100 : Int(running)
         let advice = choice.advise(loop: loop, percent: percent, at: now)
         number += 1
         gathers = advice == .gather
@@ -73,10 +78,18 @@ struct LoopWindow {
 /// What a thread has used since its start.
 package struct ThreadUsage: Sendable {
     var microseconds: Int64
+    /// How long it has waited for a processor; 0 if the kernel does not tell.
+    var queuedMicroseconds: Int64 = 0
     var majorFaults: Int
 
     package static var current: ThreadUsage {
-        ThreadUsage(microseconds: threadMicroseconds(), majorFaults: threadMajorFaults())
+        // The second field is in nanoseconds (Linux's sched-stats.rst).
+        let fields = FileSystem.textIfReadable("/proc/thread-self/schedstat").split(separator: " ")
+        return ThreadUsage(
+            microseconds: threadMicroseconds(),
+            queuedMicroseconds: (fields.dropFirst().first.flatMap { Int64($0) } ?? 0) / 1_000,
+            majorFaults: threadMajorFaults()
+        )
     }
 }
 
@@ -91,6 +104,8 @@ enum PlacementLimits {
     static let busyPercentMin = 5
     static let gatherPercentMax = 70
     static let spreadPercentMin = 85
+    /// The share of a window in which a loop that hardly sleeps runs or waits for a processor.
+    static let sleeplessPercentMin = 95
     /// A loop waits for the disk if it has this many major page faults in one window.
     static let waitingFaultsMin = 4
     /// The pause after a move that was called off grows from one window to 32.
