@@ -6,14 +6,15 @@ import time
 
 import pytest
 
-from harness.jute import CHANGED, Closed, Event, Session, path_watch, ustring
+from harness.jute import CHANGED, Closed, Event, Session, multi_body, operation, path_watch, ustring
 from harness.releases import metric
 from harness.servers import Roost
 from harness.waiting import eventually, let_pass
 
-pytestmark = pytest.mark.roost_only
+pytestmark = [pytest.mark.roost_only, pytest.mark.timed]
 
-VALUE = b"v" * 60_000
+#: It costs the server more than the test, which a busy machine may give little time.
+READS = multi_body(*[operation("getData", path_watch("/value"))] * 500)
 
 
 def moves(server):
@@ -27,14 +28,14 @@ def connections(server):
 def gather(server, sessions):
     """Reads ever more slowly, until the load is one that a single loop can take."""
     deadline = time.monotonic() + 120
-    for pause in itertools.cycle([0, 0.0002, 0.001]):
+    for pause in itertools.cycle([0, 0.001, 0.004]):
         assert time.monotonic() < deadline, "no connection has moved"
         until = time.monotonic() + 0.5
         while time.monotonic() < until:
             for session in sessions:
-                session.send("getData", path_watch("/value"))
+                session.send("multiRead", READS)
             for session in sessions:
-                assert session.read().body[4:-68] == VALUE
+                assert session.read().err == 0
             let_pass(pause, because="it is the pace of the load")
         if moves(server):
             return
@@ -45,7 +46,7 @@ def test_a_moved_connection_keeps_its_watches_its_place_and_its_half_closure(tmp
     try:
         eventually(lambda: connections(server) == 0, 10, "that no probe is left")
         sessions = [Session(server.zookeeper) for _ in range(4)]
-        sessions[0].create("/value", VALUE)
+        sessions[0].create("/value")
         for session in sessions:
             session.get("/value", watch=True)
         gather(server, sessions)

@@ -184,14 +184,15 @@ struct MoveTests {
         }
         var unsent = clients.map { _ in [UInt8]() }
         var xids = clients.map { _ in Int32(0) }
-        var created: [String] = []
+        var (created, windowCount) = ([String](), 0)
         for _ in 0..<12_000 {
             let (who, loop) = (
                 Int.random(in: 0..<4, using: &random), Int.random(in: 0...1, using: &random)
             )
             switch Int.random(in: 0..<400, using: &random) {
             case ..<4:
-                two.passWindow(percent: Int.random(in: 0..<14, using: &random) == 0 ? 95 : 20)
+                windowCount += 1
+                two.passWindow(percent: windowCount % 40 == 7 ? 95 : 20)
             case ..<5: two.loops[loop].eventLoop.advanceTime(by: .milliseconds(300))
             case ..<15 where created.count < watched.count:
                 // A watch that outlived its event would fire again at the deletion.
@@ -259,11 +260,11 @@ struct LoopChoiceTests {
 
     @Test func `a pause follows each spreading, and ends`() {
         #expect(advice([(0, 90, 0)]) == .spread)
-        #expect(advice([(0, 90, 0), (0, 30, 800), (1, 30, 900)]) == .stay)
-        #expect(advice([(0, 90, 0), (0, 30, 1_000), (1, 30, 1_100)]) == .gather)
+        #expect(advice([(0, 90, 0), (0, 30, 2_800), (1, 30, 2_900)]) == .stay)
+        #expect(advice([(0, 90, 0), (0, 30, 3_000), (1, 30, 3_100)]) == .gather)
     }
 
-    @Test(arguments: [(35, 0), (44, 1)])
+    @Test(arguments: [(15, 0), (35, 1)])
     func `a loop that hardly sleeps on a busy machine sends its guests home`(
         queuedPercent: Int,
         spreadCount: Int

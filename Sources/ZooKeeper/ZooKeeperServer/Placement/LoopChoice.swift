@@ -66,7 +66,7 @@ struct LoopWindow {
         let queued = 100 * (usage.queuedMicroseconds - before.queuedMicroseconds) / length
         let isHeldUp =
             usage.majorFaults - before.majorFaults >= PlacementLimits.waitingFaultsMin
-            || running + queued >= PlacementLimits.sleeplessPercentMin
+            || running + queued >= PlacementLimits.spreadPercentMin
         let percent = isHeldUp ? 100 : Int(running)
         let advice = choice.advise(loop: loop, percent: percent, at: now)
         number += 1
@@ -98,14 +98,12 @@ enum PlacementLimits {
     /// A loop whose last window ended longer ago has no busy connections.
     static let recentMicroseconds: Microseconds = 300_000
     /// The pause between spreading and gathering again.
-    static let calmMicroseconds: Microseconds = 1_000_000
+    static let calmMicroseconds: Microseconds = 3_000_000
     /// Shares of a processor. Gathering saves nothing below the first, and the loops together must
     /// stay within the second. The gap to the third keeps connections from going to and fro.
     static let busyPercentMin = 5
     static let gatherPercentMax = 70
     static let spreadPercentMin = 85
-    /// The share of a window in which a loop that hardly sleeps runs or waits for a processor.
-    static let sleeplessPercentMin = 95
     /// A loop waits for the disk if it has this many major page faults in one window.
     static let waitingFaultsMin = 4
     /// The pause after a move that was called off grows from one window to 32.
