@@ -13,7 +13,7 @@ package enum SnapshotRestore {
     package struct Beginning: Sendable {
         /// The name of its node.
         let name: String
-        /// The lowest index of the new log, if that is to be even higher.
+        /// The lowest index that clients see, if that is to be even higher.
         let firstIndex: LogIndex
         /// Whether it ends all sessions and grants no lock in its first minute, since holders
         /// of the old cluster that the state lacks may be at work.
@@ -133,7 +133,7 @@ package enum SnapshotRestore {
         _ last: LogIndex,
         _ term: Term
     ) throws(StoreError) -> SnapshotManifest {
-        var index = max(last.next, beginning.firstIndex).previous
+        let index: LogIndex
         do throws(StateError) {
             if beginning.delaysLocks {
                 // The server would raise the level only after it has begun to serve.
@@ -141,8 +141,10 @@ package enum SnapshotRestore {
                 try machine.endAllSessions()
             }
             let summary = machine.summary
-            let skipped = skippedIndexCount(after: summary.clientIndex, at: wallMilliseconds())
-            index = max(index, LogIndex(summary.appliedIndex + skipped))
+            let used = max(summary.clientIndex, machine.laterIndex)
+            let first = RestoredIndex.first(above: used, now: wallMilliseconds())
+            let skipped = max(first, beginning.firstIndex.rawValue) - 1
+            index = max(last, LogIndex(summary.restores.entry(ofClientIndex: skipped)))
             try machine.forgetMembers(skippingTo: index.rawValue)
             try machine.markRestored(delaysLocks: beginning.delaysLocks)
         } catch { throw .database("\(directory.path): \(error)") }
@@ -155,16 +157,6 @@ package enum SnapshotRestore {
         )
         try createLog(in: directory, name: beginning.name, behind: manifest)
         return manifest
-    }
-
-    /// How many indexes a new cluster skips, since the old one may have given them out as fencing
-    /// numbers. No cluster makes a write in each microsecond, so the clock is ahead of its indexes.
-    /// If they began above the clock, the gap at least grows with the time.
-    /// - Parameter last: the state's last index, as clients see it.
-    package static func skippedIndexCount(after last: UInt64, at milliseconds: Int64) -> UInt64 {
-        let milliseconds = UInt64(max(milliseconds, 1))
-        let microseconds = milliseconds * 1_000
-        return last < microseconds ? microseconds - last : milliseconds
     }
 
     private static let node = NodeID(1)

@@ -103,7 +103,7 @@ package final class Restorer: Sendable {
         upload.complete()
         try room.check()
         let began = HostClock.monotonic()
-        let snapshot = try UnpackedSnapshot(
+        var snapshot = try UnpackedSnapshot(
             place,
             in: room,
             level: header.level,
@@ -111,30 +111,67 @@ package final class Restorer: Sendable {
             older: older
         )
         defer { extendLifetime(snapshot) }
-        let delaysLocks = try admit(snapshot, as: order)
+        snapshot.source.revivesTokens = order.revivesTokens
+        (snapshot.source.delaysLocks, snapshot.source.lists) = (order.delaysLocks, order.lists)
+        let loop = engine.loops.contexts[0].loop
+        let live = try loop.submit { [engine] in engine.loops.replica(on: loop).stateSource }.wait()
+        let delaysLocks = try admit(snapshot, as: order, in: live)
+        try snapshot.decide(by: live)
         let overhead = try snapshot.source.overheadBytes()
         // Below level 13, its seal pushes each staged record into a second page.
         let copies = SnapshotTransferLimits.restoreCopies + (header.level < .thirteen ? 1 : 0)
         let needed = copies * snapshot.byteCount + overhead
         try voters.check(for: needed)
         try room.require(needed)
+        var index: UInt64?
+        if !order.isDryRun {
+            let finishBytes = RestoreLimits.finishCopies * snapshot.byteCount + overhead
+            var metadata = Self.metadata(of: snapshot, order, delaysLocks: delaysLocks)
+            logger.notice("restoring a snapshot", metadata: metadata)
+            var ending = propose(snapshot.source, header, finishBytes: finishBytes, in: room)
+            for _ in 1..<RestoreLimits.attemptsMax where ending == .failed(.outdated) {
+                logger.notice("rights have changed during the restore; starting it again")
+                try snapshot.decide(by: live)
+                ending = propose(snapshot.source, header, finishBytes: finishBytes, in: room)
+            }
+            metadata["milliseconds"] = "\(HostClock.monotonic() - began)"
+            switch ending {
+            case .restored(let restored): index = restored
+            case .failed(let cause), .unknown(let cause):
+                metadata["reason"] = "\(ending)"
+                logger.error("failed to restore a snapshot", metadata: metadata)
+                return .failure(cause.response(isCertain: ending == .failed(cause)))
+            }
+            metadata["index"] = "\(index ?? 0)"
+            log(restored: snapshot, isOfZooKeeper: isOfZooKeeper, metadata)
+        }
+        let (leftOut, lines) = (snapshot.leftOut, snapshot.source.report.lines)
+        let remarks = RestoreRemarks(leftOut: leftOut, delaysLocks: delaysLocks, lines: lines)
+        return .restored(index: index, remarks)
+    }
+
+    private static func metadata(
+        of snapshot: UnpackedSnapshot,
+        _ order: RestoreOrder,
+        delaysLocks: Bool
+    ) -> Logger.Metadata {
         var metadata: Logger.Metadata = [
-            "client": "\(header.client.endpoint)", "scope": "\(snapshot.source.scope)",
+            "client": "\(order.header.client.endpoint)", "scope": "\(snapshot.source.scope)",
             "snapshot_index": "\(snapshot.source.summary.clientIndex)",
             "bytes": "\(snapshot.byteCount)",
         ]
         if order.revivesTokens { metadata["revive_tokens"] = "true" }
+        if let lists = order.lists { metadata["lists"] = "\(lists.rawValue)" }
         if delaysLocks { metadata["delays_locks"] = "true" }
-        logger.notice("restoring a snapshot", metadata: metadata)
-        let finishBytes = RestoreLimits.finishCopies * snapshot.byteCount + overhead
-        let ending = propose(snapshot, as: order, finishBytes: finishBytes, in: room)
-        metadata["milliseconds"] = "\(HostClock.monotonic() - began)"
-        guard case .restored(let index) = ending else {
-            metadata["reason"] = "\(ending)"
-            logger.error("failed to restore a snapshot", metadata: metadata)
-            return .ended(ending, leftOut: [], delaysLocks: false)
-        }
-        metadata["index"] = "\(index)"
+        return metadata
+    }
+
+    private func log(
+        restored snapshot: UnpackedSnapshot,
+        isOfZooKeeper: Bool,
+        _ known: Logger.Metadata
+    ) {
+        var metadata = known
         if !snapshot.leftOut.isEmpty {
             metadata["left_out"] = "\(snapshot.leftOut.joined(separator: ", "))"
         }
@@ -145,12 +182,21 @@ package final class Restorer: Sendable {
                 metadata: ["warning": "\(warning)"]
             )
         }
-        return .ended(ending, leftOut: snapshot.leftOut, delaysLocks: delaysLocks)
+        // Consul's command and ZooKeeper's AdminServer show no response.
+        let lines = snapshot.source.report.lines
+        for line in lines.prefix(SnapshotTransferLimits.loggedDifferencesMax) {
+            logger.notice(
+                "the restore differs from its snapshot",
+                metadata: ["object": "\(line)", "differences": "\(lines.count)"]
+            )
+        }
     }
 
     /// Refuses a snapshot that would do harm which the client has not accepted.
     /// - Returns: whether the cluster will grant no lock for a minute.
-    private func admit(_ snapshot: UnpackedSnapshot, as order: RestoreOrder) throws -> Bool {
+    private func admit(_ snapshot: UnpackedSnapshot, as order: RestoreOrder, in live: StateSource)
+        throws -> Bool
+    {
         let (source, level) = (snapshot.source, order.header.level)
         // A member of an older version could not decode the first step, and would stop.
         guard source.summary.level <= level else {
@@ -160,14 +206,12 @@ package final class Restorer: Sendable {
             throw RestoreError.exposesData
         }
         if snapshot.hasConsulsTokens, order.aclMode == .off { throw RestoreError.ignoresTokens }
-        let loop = engine.loops.contexts[0].loop
-        let live = try loop.submit { [engine] in engine.loops.replica(on: loop).stateSource }.wait()
-        if !order.revivesTokens, source.scope.hasConsulData {
+        if level < .fourteen, !order.revivesTokens, source.scope.hasConsulData {
             let count = try live.read { view throws(StateError) in
                 try source.countRevocations(in: view, at: HostClock.wall())
             }
-            if count > 0 { throw RestoreError.revivesTokens(count: count, level) }
-            if level < .fourteen, order.aclMode != .off {
+            if count > 0 { throw RestoreError.revivesTokens(count: count) }
+            if order.aclMode != .off {
                 let last = try live.read { view throws(StateError) in try view.summary.restores }
                 let isFirst = last.index == 0 || last.index == source.summary.restores.index
                 guard isFirst else { throw RestoreError.followsRestore }
@@ -182,16 +226,14 @@ package final class Restorer: Sendable {
 
     /// - Parameter finishBytes: the disk space that each voter must keep for the last step.
     private func propose(
-        _ snapshot: UnpackedSnapshot,
-        as order: RestoreOrder,
+        _ decided: RestoreSource,
+        _ header: CommandHeader,
         finishBytes: Int,
         in room: BorrowedRoom
     ) -> RestoreSequence.Ending {
-        var source = snapshot.source
-        source.revivesTokens = order.revivesTokens
-        source.delaysLocks = order.delaysLocks
+        var source = decided
         let id = UInt64.random(in: 1 ... .max)
-        var sequence = RestoreSequence(id: id, beginning: source.beginning, header: order.header)
+        var sequence = RestoreSequence(id: id, beginning: source.beginning, header: header)
         var action = sequence.start(now: .now)
         let pause = AutoResetEvent()
         var uncheckedBytes = 0

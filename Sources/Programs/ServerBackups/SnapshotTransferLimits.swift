@@ -9,6 +9,8 @@ enum SnapshotTransferLimits {
     static let restoreCopies = 4
     /// An upload and a restore ask for disk space again after this many bytes.
     static let roomCheckBytes = 16 << 20
+    /// The most objects that the log names as differing from a restored snapshot.
+    static let loggedDifferencesMax = 100
     /// How often the threads of backups look for work.
     static let backupPollMilliseconds: Int64 = 100
     /// The interval between two files of the backup's log, and between two attempts.

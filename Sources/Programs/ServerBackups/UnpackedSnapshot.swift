@@ -6,11 +6,12 @@ import LogCommands
 import NodeRuntime
 import Platform
 import RaftStore
+import Replica
 import StateMachine
 
 /// An uploaded snapshot of Roost, Consul or ZooKeeper, as a verified state at the cluster's level.
 struct UnpackedSnapshot {
-    let source: RestoreSource
+    var source: RestoreSource
     let byteCount: Int
     /// What an import of another server's snapshot left out, as "COUNT KIND" for each kind of
     /// record.
@@ -20,6 +21,7 @@ struct UnpackedSnapshot {
     private(set) var hasConsulsTokens = false
     /// Keeps the state open.
     private let owner: AnyObject
+    private let environment: Environment
 
     /// Unpacks and verifies the upload, and deletes the archive.
     /// - Parameter isOfZooKeeper: whether it came by the AdminServer. The port decides the format,
@@ -34,8 +36,9 @@ struct UnpackedSnapshot {
         do {
             if !isOfZooKeeper, let head = try Self.headOfOwn(place.archive) {
                 try room.require(head.manifest.byteCount, at: place.stateFile)
-                let (state, tables) = try Self.unpack(place, level: level, older: older)
+                let (state, tables, saved) = try Self.unpack(place, level: level, older: older)
                 source = try RestoreSource(state, tables, scope: .everything)
+                (source.savedLevel, environment) = (saved, state)
                 (owner, byteCount) = (state, try state.usedBytes())
             } else {
                 let file = place.archive
@@ -49,6 +52,7 @@ struct UnpackedSnapshot {
                 let scope: RestoreScope = isOfZooKeeper ? .zooKeeper : .consul
                 source = try RestoreSource(state.environment, state.tables, scope: scope)
                 (owner, byteCount) = (state, try state.environment.usedBytes())
+                environment = state.environment
                 leftOut = report.leftOut.map { "\($0.count) \($0.kind)" }
                 warnings = report.warnings
                 hasConsulsTokens = report.hasTokens
@@ -56,6 +60,15 @@ struct UnpackedSnapshot {
         } catch { throw RestoreError.blamingFile(for: error) }
         try FileSystem.remove(place.archive)
         room.keep(bytes: byteCount)
+    }
+
+    /// Repeats the running cluster's revocations in the state.
+    /// - Throws: `RestoreError` if the snapshot must not be restored.
+    mutating func decide(by live: StateSource) throws {
+        try live.read { view throws(StateError) in try source.decide(by: view, now: HostClock.wall())
+        }
+        if let reason = source.report.refusal { throw RestoreError.leaks(reason) }
+        try ScratchFile.verify(environment)
     }
 
     /// The archive's head; nil if the file is not a snapshot of Roost.
@@ -70,16 +83,17 @@ struct UnpackedSnapshot {
         _ place: UploadPlace,
         level: ClusterLevel,
         older: OlderRestores
-    ) throws -> (Environment, StateTables) {
+    ) throws -> (Environment, StateTables, savedLevel: ClusterLevel) {
         try FileSystem.makeDirectory(place.state)
         try BackupFile(place.archive).unpack(to: place.stateFile)
         let state = try ScratchFile.open(place.state)
         let tables = try StateTables.open(state)
         let machine = try Machine(environment: state, tables: tables)
+        let saved = machine.summary.level
         if level < .thirteen { try older.closeEndedSessions(in: machine, state, tables) }
         try machine.raiseLevel(to: level)
         try ScratchFile.verify(state)
-        return (state, tables)
+        return (state, tables, saved)
     }
 }
 
@@ -88,7 +102,8 @@ enum RestoreError: Error, CustomStringConvertible {
     case badFile(String)
     /// - Parameter free: the free bytes of each such voter, by its name.
     case votersLackRoom(needed: Int, free: [String: UInt64])
-    case revivesTokens(count: Int, ClusterLevel)
+    case leaks(String)
+    case revivesTokens(count: Int)
     case followsRestore
     case endangersHolders(ClusterLevel)
     case aboveLevel(ClusterLevel, cluster: ClusterLevel)
@@ -113,7 +128,7 @@ enum RestoreError: Error, CustomStringConvertible {
 
     var status: Int {
         switch self {
-        case .badFile, .revivesTokens, .followsRestore, .endangersHolders, .aboveLevel,
+        case .badFile, .leaks, .revivesTokens, .followsRestore, .endangersHolders, .aboveLevel,
             .exposesData, .ignoresTokens:
             400
         case .votersLackRoom, .stopping: 500
@@ -122,16 +137,11 @@ enum RestoreError: Error, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .badFile(let reason): reason
+        case .badFile(let reason), .leaks(let reason): reason
         case .votersLackRoom(let needed, let free):
             "not enough disk space: each voter needs \(needed) free bytes, but "
                 + free.sorted(by: <).map { "\($0) has \($1)" }.joined(separator: ", ")
                 + "; the server that receives the file also needs room for one more copy"
-        case .revivesTokens(let count, let level) where level >= .fourteen:
-            "an earlier restore has removed \(count) of the snapshot's tokens, policies and roles, "
-                + "which had another form by then, so this one could undo a revocation. Restore a "
-                + "snapshot from after those changes, or give --revive-tokens (?revive-tokens) and "
-                + "repeat all revocations since the snapshot"
         case .followsRestore:
             "below level 14 the cluster cannot tell which revocations its last restore has "
                 + "removed. Upgrade all servers first, or give --revive-tokens (?revive-tokens) "
@@ -139,7 +149,7 @@ enum RestoreError: Error, CustomStringConvertible {
         case .endangersHolders(let level):
             "at level \(level) this restore could give a lock to a second holder. Upgrade all "
                 + "servers first, or stop all holders and give --no-lock-delay (?no-lock-delay)"
-        case .revivesTokens(let count, _):
+        case .revivesTokens(let count):
             "below level 14 a restore brings back deleted tokens, policies and roles, and undoes "
                 + "their changes; that concerns \(count) of the snapshot's. Upgrade all servers "
                 + "first, or allow it with --revive-tokens (?revive-tokens)"

@@ -15,21 +15,22 @@ package struct ZnodeRestore: Sendable {
     }
 
     /// - Returns: the zxid of the restore.
-    package func run(_ body: RequestBody, from client: ClientAddress, delaysLocks: Bool)
-        async throws(AdminFailure) -> UInt64
-    {
+    package func run(
+        _ body: RequestBody,
+        from client: ClientAddress,
+        delaysLocks: Bool,
+        lists: ListChoice?
+    ) async throws(AdminFailure) -> UInt64 {
         let current = status.current
         if let reason = current.levelShortfall { throw AdminFailure(status: 503, reason) }
         var order = RestoreOrder(CommandHeader(client: client, level: current.level))
-        order.delaysLocks = delaysLocks
+        (order.delaysLocks, order.lists) = (delaysLocks, lists)
         let upload = try await receive(body)
         let response: RestoreResponse = await withCheckedContinuation { continuation in
             upload.restore(order) { continuation.resume(returning: $0) }
         }
         switch response {
-        case .ended(.restored(let index), _, _): return index
-        case .ended(.failed(let cause), _, _): throw failure(cause.response(isCertain: true))
-        case .ended(.unknown(let cause), _, _): throw failure(cause.response(isCertain: false))
+        case .restored(let index, _): return index ?? 0
         case .failure(let response): throw failure(response)
         }
     }

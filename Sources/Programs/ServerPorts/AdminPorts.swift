@@ -110,8 +110,8 @@ package final class AdminPorts: Service {
         )
         sources.value.withLock {
             if settings.bool(.zookeeperAdminRestore) {
-                $0.restore = { body, client, delaysLocks throws(AdminFailure) in
-                    try await restore.run(body, from: client, delaysLocks: delaysLocks)
+                $0.restore = { body, client, delaysLocks, lists throws(AdminFailure) in
+                    try await restore.run(body, from: client, delaysLocks: delaysLocks, lists: lists)
                 }
             }
             $0.snapshot = settings.bool(.zookeeperAdminSnapshot) ? command : nil

@@ -66,6 +66,10 @@
 /// ZooKeeper session keeps the address of its client's last connection. The revoked certificates
 /// include retirements, which end a holder's certificates by name (`StoredRetirement`). The catalog
 /// lists the nodes by their metadata.
+///
+/// Level 15: the server that proposes a restore decides its rights and its index, and the last step
+/// checks a condition (`RestoreDecision`). A restore lowers no key's LockIndex. The state remembers
+/// the changed access lists of deleted znodes (`RemovedList`).
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 
@@ -87,9 +91,10 @@ public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConverti
     public static let twelve = ClusterLevel(12)
     public static let thirteen = ClusterLevel(13)
     public static let fourteen = ClusterLevel(14)
+    public static let fifteen = ClusterLevel(15)
 
     public static let oldest = one
-    public static let newest = fourteen
+    public static let newest = fifteen
     /// The levels that this version can apply, and announces to its peers. A peer with an empty
     /// state is at `oldest`, and would refuse a leader that announced only the served levels.
     public static let supported = oldest...newest

@@ -15,7 +15,8 @@
 // cluster; `History/` change records; `Reading/` the view; `Inspection/` objects, differences and
 // reference checks for inspection tools; `Objects/` stored objects. `Excerpts/` cuts a folder or
 // subtree out of a state. `Portions/` keeps an entry's memory independent of the state.
-// `Importing/` fills a new state with the records of ZooKeeper or Consul.
+// `Importing/` fills a new state with the records of ZooKeeper or Consul. `Legacy/` has the rules
+// of restores that only stored entries need.
 
 public import LMDB
 public import LogCommands

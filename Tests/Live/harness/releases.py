@@ -21,7 +21,7 @@ from harness.servers import http_get
 from harness.common.rolling import caught_up
 from harness.waiting import eventually
 
-NEWEST_LEVEL = 14
+NEWEST_LEVEL = 15
 SEALED_SINCE = (0, 25)
 
 

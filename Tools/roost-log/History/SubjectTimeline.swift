@@ -24,8 +24,9 @@ struct SubjectTimeline {
     private var snapshotIndexes: [UInt64: UInt64] = [:]
     /// The cluster's ID; nil until it is known.
     var clusterID: ByteString?
-    /// The restores of another cluster's snapshot, whose end raises the index to the clock.
-    private var foreignRestores: Set<UInt64> = []
+    /// The restores of another cluster's snapshot, with the index that their end reaches. It is nil
+    /// at level 14, which takes it from the clock.
+    private var foreignRestores: [UInt64: UInt64?] = [:]
 
     /// - Parameter item: the subject in the starting snapshot; nil if it did not exist there.
     init(_ subject: Subject, item: StateItem?, isSure: Bool) {
@@ -96,16 +97,16 @@ struct SubjectTimeline {
             snapshotIndexes[command.id] = snapshot.clientIndex
             let isAhead = snapshot.clientIndex > index &+ indexOffset
             if snapshot.level >= .fourteen, let own = clusterID, terms?.cluster != own || isAhead {
-                foreignRestores.insert(command.id)
+                foreignRestores[command.id] = .some(terms?.decision?.foreignIndex)
             }
         }
         guard case .finish = command.step else { return false }
         if let highest = snapshotIndexes[command.id], highest >= index {
             indexOffset = max(indexOffset, highest - index + 1)
         }
-        if foreignRestores.remove(command.id) != nil {
-            let microseconds = UInt64(max(header.timeMilliseconds, 0)) &* 1_000
-            indexOffset = max(indexOffset, microseconds - min(index, microseconds))
+        if let decided = foreignRestores.removeValue(forKey: command.id) {
+            let first = decided ?? UInt64(max(header.timeMilliseconds, 0)) &* 1_000
+            indexOffset = max(indexOffset, first - min(index, first))
         }
         (item, isSure, isKnown) = (nil, false, false)
         return true

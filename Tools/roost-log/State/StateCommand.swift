@@ -1,6 +1,7 @@
 import ArgumentParser
 import Backup
 import Bytes
+import LogCommands
 import Moments
 import Raft
 import RaftStore
@@ -25,9 +26,10 @@ struct StateCommand: ParsableCommand {
 
             EXPORT
               --write-directory creates the data directory of one server of a new cluster;
-              start the others with empty directories. Sessions are kept and expire
-              unless their clients reconnect. --write-snapshot creates INDEX-TERM.mdb and
-              its manifest.
+              start the others with empty directories. Its sessions end, and it grants no
+              lock for a minute. What was revoked after --at stays so, as in roost snapshot
+              restore. --write-snapshot creates INDEX-TERM.mdb and its manifest, with the
+              exact past state.
 
             LIMITS
               Only points covered by the remaining snapshots and log can be rebuilt, from
@@ -74,6 +76,17 @@ struct StateCommand: ParsableCommand {
     @Flag(help: "The new cluster grants locks at once, since all their holders have stopped.")
     var noLockDelay = false
 
+    @Flag(help: "The new cluster undoes the changes of rights and access lists after --at.")
+    var reviveTokens = false
+
+    @Option(
+        help: .init(
+            "present or snapshot: a znode's list where neither is narrower.",
+            valueName: "choice"
+        )
+    )
+    var lists: String?
+
     @Option(help: .init("Create a snapshot in this directory.", valueName: "dir"))
     var writeSnapshot: String?
 
@@ -87,6 +100,12 @@ struct StateCommand: ParsableCommand {
         }
         if noLockDelay, writeDirectory == nil {
             throw ValidationError("--no-lock-delay needs --write-directory")
+        }
+        if reviveTokens || lists != nil, writeDirectory == nil {
+            throw ValidationError("--revive-tokens and --lists need --write-directory")
+        }
+        if let lists, ListChoice(rawValue: lists) == nil {
+            throw ValidationError("--lists must be present or snapshot")
         }
         let selects = !(kind + names.znode + names.key + names.session).isEmpty || find != nil
         if selects || limit != nil, writeDirectory != nil || writeSnapshot != nil {
@@ -116,7 +135,16 @@ struct StateCommand: ParsableCommand {
             return try options.inspectBackups { backups, output in
                 let source = try StateSource(backups, at: point, scratch: scratch.path)
                 let base = backups.snapshots.last { $0.index <= source.index }
-                try show(source, filter, base?.head.manifest.membership, output)
+                try show(source, filter, base?.head.manifest.membership, output) {
+                    let later = try ChainReplay.furthest(of: backups, scratch: scratch.path)
+                    if later.index < backups.chain.last {
+                        Output.printError(
+                            "the backup is unreadable after entry \(later.index.rawValue), and so "
+                                + "are its revocations"
+                        )
+                    }
+                    return StateSource(later.state, scratch: scratch.path)
+                }
                 return .success
             }
         }
@@ -135,7 +163,9 @@ struct StateCommand: ParsableCommand {
             output.holdsAll = isBrief
             let source = try StateSource(replay, at: point, usesState: !fromLog, isBrief: isBrief)
             let membership = try Self.membership(of: directory, at: source.index)
-            try show(source, filter, membership, output)
+            try show(source, filter, membership, output) {
+                try StateSource(replay, at: nil, usesState: !fromLog)
+            }
             return .success
         }
     }
@@ -158,32 +188,53 @@ struct StateCommand: ParsableCommand {
         return ExitCodes.logDamage
     }
 
+    /// - Parameter newest: opens the last state that the source has.
     private func show(
         _ source: StateSource,
         _ filter: ItemFilter,
         _ membership: MembershipRecord?,
-        _ output: Output
+        _ output: Output,
+        newest: () throws -> StateSource? = { nil }
     ) throws {
         if let writeDirectory {
             let beginning = try StateExport(source)
+            let differences = at == nil ? [] : try repeatRevocations(of: newest, in: beginning)
             let manifest = try beginning.writeDirectory(
                 writeDirectory,
                 name: name,
                 delaysLocks: !noLockDelay
             )
-            report(writeDirectory, manifest, after: beginning.index, output)
+            report(writeDirectory, manifest, after: beginning.index, differences, output)
         } else if let writeSnapshot {
             guard let membership else {
                 throw InspectionFailure.other("unknown membership at that entry")
             }
             let beginning = try StateExport(source)
             let manifest = try beginning.writeSnapshot(writeSnapshot, membership)
-            report(writeSnapshot, manifest, after: beginning.index, output)
+            report(writeSnapshot, manifest, after: beginning.index, [], output)
         } else if summary {
             report(source, output)
         } else {
             try list(source, filter, output)
         }
+    }
+
+    private func repeatRevocations(of newest: () throws -> StateSource?, in past: StateExport)
+        throws -> [String]
+    {
+        let later: StateSource?
+        do { later = try newest() } catch {
+            let reason = "the later revocations are unreadable (\(InspectionFailure(error)))"
+            guard reviveTokens else {
+                throw InspectionFailure.other("\(reason); --revive-tokens goes on without them")
+            }
+            Output.printError(reason)
+            return []
+        }
+        let choice = lists.flatMap(ListChoice.init(rawValue:))
+        return try later?.read {
+            try past.state.repeatRevocations(of: $0, revivesTokens: reviveTokens, lists: choice)
+        } ?? []
     }
 
     private func list(
@@ -230,9 +281,11 @@ struct StateCommand: ParsableCommand {
         _ path: String,
         _ manifest: SnapshotManifest,
         after index: LogIndex,
+        _ differences: [String],
         _ output: Output
     ) {
         guard options.json else {
+            for line in differences { output.line(line) }
             output.line("wrote the state after entry \(index.rawValue) to \(path)")
             return
         }
@@ -242,6 +295,10 @@ struct StateCommand: ParsableCommand {
             json.member("term", manifest.term.rawValue)
             json.member("snapshot", manifest.name)
             json.member("bytes", manifest.byteCount)
+            json.name("differences")
+            json.beginArray()
+            for line in differences { json.string(line) }
+            json.endArray()
         }
     }
 

@@ -26,6 +26,8 @@ package struct RestoreSequence {
         case busy
         /// The restore had stalled, and was dropped.
         case dropped
+        /// Rights changed while the rows were staged. The caller decides anew, and starts again.
+        case outdated
         case denied(ConsulError)
         case refused(Refusal)
         case invalid(String)
@@ -102,6 +104,7 @@ package struct RestoreSequence {
         case .staged: return .readPiece
         case .restored(let index): return .end(.restored(index: index))
         case .busy: return .end(.failed(.busy))
+        case .outdated: return .end(.failed(.outdated))
         // The state remembers only the last restore, and another may have followed this one.
         case .dropped where mayHaveFinished: return .end(.unknown(failure ?? .dropped))
         case .dropped: return .end(.failed(failure ?? .dropped))

@@ -13,7 +13,8 @@ enum SnapshotHandler {
 
     /// Decides whether a restore may begin, before its body is read.
     private static func restore(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
-        if request.parameters.has("stale") {
+        // A server that knows no dry run would restore, so clients send `stale` with it.
+        if request.parameters.has("stale"), request.parameters.first("dry-run") != "true" {
             return .respond(.text(500, "stale not allowed for restore"))
         }
         if let wait = request.wait(for: .leader, on: loop) { return wait }
@@ -21,6 +22,14 @@ enum SnapshotHandler {
             let revives = try request.parameters.switchValue("revive-tokens") ?? false
             var order = RestoreOrder(request.definitionHeader(loop), revivesTokens: revives)
             order.delaysLocks = try request.parameters.switchValue("no-lock-delay") != true
+            order.isDryRun = try request.parameters.switchValue("dry-run") ?? false
+            if request.parameters.has("lists") {
+                order.lists = ListChoice(rawValue: request.parameters.first("lists"))
+                if order.lists == nil { throw .text(400, "lists must be present or snapshot") }
+            }
+            if revives, order.lists == .present {
+                throw .text(400, "revive-tokens takes the snapshot's lists, not the present ones")
+            }
             order.aclMode = loop.settings.tokens.mode
             return .restore(order)
         } catch { return .respond(error) }
@@ -29,17 +38,18 @@ enum SnapshotHandler {
     static func respond(_ response: RestoreResponse, _ loop: ConsulLoop) -> Response {
         switch response {
         case .failure(let failure): return failure
-        case .ended(.restored(let index), let leftOut, let delaysLocks):
-            var response = Response.empty(200)
-            response.head.metadata = loop.metadata(index: index)
-            if !leftOut.isEmpty {
-                let kinds = leftOut.joined(separator: ", ")
-                response.head.fields = [HeaderField("X-Roost-Left-Out", kinds)]
+        case .restored(let index, let remarks):
+            let text = remarks.lines.map { $0 + "\n" }.joined()
+            var response = text.isEmpty ? Response.empty(200) : .text(200, text)
+            if let index { response.head.metadata = loop.metadata(index: index) }
+            if !remarks.leftOut.isEmpty {
+                let kinds = remarks.leftOut.joined(separator: ", ")
+                response.head.fields += [HeaderField("X-Roost-Left-Out", kinds)]
             }
-            if delaysLocks { response.head.fields += [HeaderField("X-Roost-Lock-Delay", "true")] }
+            if remarks.delaysLocks {
+                response.head.fields += [HeaderField("X-Roost-Lock-Delay", "true")]
+            }
             return response
-        case .ended(.failed(let failure), _, _): return failure.response(isCertain: true)
-        case .ended(.unknown(let failure), _, _): return failure.response(isCertain: false)
         }
     }
 
@@ -49,6 +59,8 @@ enum SnapshotHandler {
         switch failure {
         case .busy: return (409, "another restore is under way; retry later")
         case .dropped: return (500, "it had stalled, and was dropped")
+        case .outdated:
+            return (409, "tokens, policies or access lists keep changing; retry when that is over")
         case .denied(let error): return (403, ErrorTexts.text(error))
         case .invalid(let reason): return (400, reason)
         case .local(let reason): return (500, reason)
@@ -113,6 +125,9 @@ package struct RestoreOrder: Sendable {
     package var revivesTokens: Bool
     /// Whether another cluster's sessions end, and their successors wait.
     package var delaysLocks = true
+    package var lists: ListChoice?
+    /// Whether the snapshot is only checked.
+    package var isDryRun = false
     /// The mode that this server enforces.
     package var aclMode = ACLMode.off
 
@@ -146,9 +161,21 @@ package enum UploadResponse: Sendable {
 }
 
 package enum RestoreResponse: Sendable {
-    /// Nothing was proposed.
     case failure(Response)
-    /// `leftOut` names the kinds of Consul's data that were skipped. It never quotes the file.
-    /// `delaysLocks` says that the cluster grants no lock for a minute.
-    case ended(RestoreSequence.Ending, leftOut: [String], delaysLocks: Bool)
+    /// The index is nil after a dry run.
+    case restored(index: UInt64?, RestoreRemarks)
+}
+
+/// What a restore tells its client.
+package struct RestoreRemarks: Sendable {
+    /// The kinds of Consul's data that were skipped. It never quotes the file.
+    package let leftOut: [String]
+    /// Whether the cluster grants no lock for a minute.
+    package let delaysLocks: Bool
+    /// A line for each object that is not as the snapshot has it.
+    package let lines: [String]
+
+    package init(leftOut: [String], delaysLocks: Bool, lines: [String]) {
+        (self.leftOut, self.delaysLocks, self.lines) = (leftOut, delaysLocks, lines)
+    }
 }

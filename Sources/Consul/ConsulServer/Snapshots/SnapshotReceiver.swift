@@ -70,7 +70,7 @@ final class SnapshotReceiver {
         guard let upload, !isWriting else { return }
         if isComplete, held.isEmpty {
             self.upload = nil
-            connection?.record.audit?.isSubmitted = true
+            connection?.record.audit?.isSubmitted = !order.isDryRun
             upload.restore(order, loop.reply(to: self) { $0.restored($1) })
         } else if isComplete || held.count >= ConsulLimits.uploadPieceBytes {
             isWriting = true
@@ -88,7 +88,7 @@ final class SnapshotReceiver {
 
     private func restored(_ response: RestoreResponse) {
         var index: UInt64 = 0
-        if case .ended(.restored(let restored), _, _) = response { index = restored }
+        if case .restored(let restored?, _) = response { index = restored }
         finish(with: SnapshotHandler.respond(response, loop), index: index)
     }
 

@@ -1,5 +1,6 @@
 import Bytes
 package import LMDB
+package import LogCommands
 import RaftStore
 package import StateMachine
 
@@ -34,21 +35,22 @@ package struct ReplayedState {
     /// Checks that the disk has kept what was applied. Call it at the end of a replay.
     package func verify() throws { try ScratchFile.verify(environment) }
 
-    /// Deletes the tokens and revokes the certificates that a later state of the cluster has
-    /// deleted and revoked, and takes that state's access lists.
-    /// - Returns: the number of deleted tokens.
-    package func repeatRevocations(of later: ReplayedState, revivesTokens: Bool) throws -> Int {
-        let count = try later.read { view in
-            try view.repeatRevocations(
-                in: environment,
-                tables,
-                at: machine.summary,
-                revivesTokens: revivesTokens
-            )
-        }
-        if !revivesTokens { try later.read { try machine.adoptAccessLists(of: $0) } }
+    /// Repeats the revocations of a later state of the cluster.
+    /// - Returns: a line for each object that no longer is as it was.
+    /// - Throws: `UnsafeRestore` if the user must choose.
+    package func repeatRevocations(
+        of later: borrowing StateView,
+        revivesTokens: Bool,
+        lists: ListChoice?
+    ) throws -> [String] {
+        let report = try machine.repeatRevocations(
+            of: later,
+            revivesTokens: revivesTokens,
+            lists: lists
+        )
+        if let reason = report.refusal { throw UnsafeRestore(reason: reason) }
         try verify()
-        return count
+        return report.lines
     }
 
     /// Reads the current state.
@@ -56,4 +58,11 @@ package struct ReplayedState {
         let transaction = try ReadTransaction(environment)
         return try body(StateView(transaction.reader, tables: tables))
     }
+}
+
+/// A past state that would show data or give rights to somebody who is not to have them.
+package struct UnsafeRestore: Error, CustomStringConvertible {
+    fileprivate let reason: String
+
+    package var description: String { "nothing was restored: \(reason)" }
 }

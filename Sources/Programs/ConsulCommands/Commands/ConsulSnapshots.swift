@@ -28,9 +28,10 @@ enum ConsulSnapshots {
             example: "monday.snap"
         ) { call in
             let path = try existingFile(of: call)
-            _ = try await call.perform(or: "Error restoring snapshot") {
+            let result = try await call.perform(or: "Error restoring snapshot") {
                 try await RunningRestore(sending: path, by: $0)
             }
+            for line in result.differences { Terminal.printError(line) }
             ConsulOutput.line("Restored snapshot")
         },
         ConsulCommand(

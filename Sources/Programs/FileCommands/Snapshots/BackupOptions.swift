@@ -39,6 +39,8 @@ struct BackupOptions: ParsableArguments {
             )
         } catch let error as ChainError {
             throw Self.failure(error, on: path)
+        } catch let error as UnsafeRestore {
+            throw CommandFailure.conditionNotMet("\(error)")
         } catch let flaw as FileFlaw {
             throw CommandFailure.damaged(path: flaw.path, reason: flaw.reason)
         } catch { return try SnapshotFile.naming(path) { throw error } }

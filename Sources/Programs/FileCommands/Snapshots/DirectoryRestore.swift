@@ -1,6 +1,7 @@
 import Backup
 import ClientCommands
 import Foundation
+import LogCommands
 import Moments
 import Platform
 import Raft
@@ -10,13 +11,13 @@ struct DirectoryRestore {
     private let path: String
     private let options: BackupOptions
     private var point = BackupPoint.newest
-    /// Whether the tokens that were deleted after the point return.
-    private let revivesTokens: Bool
+    /// Nil for a rewind, whose server decides the rights.
+    private let choices: RestoreChoices?
 
-    init(_ path: String, to text: String?, revivesTokens: Bool = false, _ options: BackupOptions)
+    init(_ path: String, to text: String?, choices: RestoreChoices? = nil, _ options: BackupOptions)
         throws
     {
-        (self.path, self.revivesTokens, self.options) = (path, revivesTokens, options)
+        (self.path, self.choices, self.options) = (path, choices, options)
         guard let text else { return }
         let reader = MomentReader()
         let moment = try reader.pastPoint(text, option: "--to")
@@ -29,15 +30,17 @@ struct DirectoryRestore {
 
     /// Creates the data directory of a new cluster.
     func create(_ directory: String, as beginning: SnapshotRestore.Beginning, asJSON: Bool) throws {
-        let state = try options.reading(path) { backups in
+        let (state, differences) = try options.reading(path) { backups in
             try SnapshotRestore.restore(to: directory, as: beginning) { scratch in
-                let replay = try replay(backups, scratch: scratch)
-                return (replay.state, RebuiltState(replay))
+                let (replay, differences) = try replay(backups, scratch: scratch)
+                return (replay.state, (RebuiltState(replay), differences))
             }
         }
-        let result = Created(file: path, verdict: "restored into \(directory)", state: state)
+        let verdict = "restored into \(directory)"
+        let result = Created(file: path, verdict: verdict, state: state, differences: differences)
         if asJSON { return try Terminal.json(result) }
         Terminal.table(["WHAT", "VALUE"], state.rows)
+        differences.forEach(Terminal.line)
         Terminal.line("\(path): \(result.verdict)")
     }
 
@@ -45,6 +48,7 @@ struct DirectoryRestore {
         let file: String
         let verdict: String
         let state: RebuiltState
+        let differences: [String]
     }
 
     /// Rebuilds the state for a rewind, and returns it with its time.
@@ -59,7 +63,7 @@ struct DirectoryRestore {
     /// - Returns: nil if `isWanted` declines.
     func sending(
         scratch: String,
-        if isWanted: (RebuiltState) async throws -> Bool,
+        if isWanted: (RebuiltState, _ snapshot: String, _ differences: [String]) async throws -> Bool,
         by send: (_ snapshot: String) async throws -> RunningRestore
     ) async throws -> RunningRestore? {
         let folder = "\(scratch)/roost-restore-\(UUID().uuidString)"
@@ -68,9 +72,9 @@ struct DirectoryRestore {
                 Terminal.printError("failed to delete \(folder): \(error)")
             }
         }
-        let (state, snapshot) = try options.reading(path) { backups in
-            let replay = try replay(backups, scratch: scratch)
-            return (RebuiltState(replay), try replay.writeSnapshot(in: folder))
+        let (state, snapshot, differences) = try options.reading(path) { backups in
+            let (replay, differences) = try replay(backups, scratch: scratch)
+            return (RebuiltState(replay), try replay.writeSnapshot(in: folder), differences)
         }
         // The open file is unlinked, so that its secrets vanish even if this process is
         // interrupted.
@@ -81,33 +85,33 @@ struct DirectoryRestore {
         }
         defer { extendLifetime(file) }
         let opened = "/proc/self/fd/\(file.fileDescriptor)"
-        guard try await isWanted(state) else { return nil }
+        guard try await isWanted(state, opened, differences) else { return nil }
         Terminal.printError("sending the state of \(state.time), index \(state.index)")
         var result = try await send(opened)
         (result.file, result.state) = (path, state)
+        result.differences = differences + result.differences
         return result
     }
 
     /// The state to restore: that at the point, with the revocations that followed it.
-    private func replay(_ backups: BackupSet, scratch: String) throws -> ChainReplay {
+    private func replay(_ backups: BackupSet, scratch: String) throws
+        -> (replay: ChainReplay, differences: [String])
+    {
         let replay = try pastState(backups, scratch: scratch)
-        guard point != .newest, replay.index < backups.chain.last else { return replay }
+        guard point != .newest, replay.index < backups.chain.last else { return (replay, []) }
         let later = try ChainReplay.furthest(of: backups, scratch: scratch)
         if later.index < backups.chain.last {
             let end = TimeText.text(milliseconds: later.time)
             Terminal.printError("the backup is unreadable after \(end), and so are its revocations")
         }
-        let count = try replay.state.repeatRevocations(
-            of: later.state,
-            revivesTokens: revivesTokens
-        )
-        if count > 0 {
-            Terminal.printError(
-                "tokens that were deleted later stay deleted: \(count); --revive-tokens brings "
-                    + "them back"
+        let differences = try later.state.read {
+            try replay.state.repeatRevocations(
+                of: $0,
+                revivesTokens: choices?.reviveTokens == true,
+                lists: choices?.listChoice
             )
         }
-        return replay
+        return (replay, differences)
     }
 
     private func pastState(_ backups: BackupSet, scratch: String) throws -> ChainReplay {

@@ -9,26 +9,31 @@ import RoostClient
 
 /// Shows what a restore into a running cluster discards, and asks for consent.
 struct RestoreConsent: ParsableArguments {
-    @Flag(help: "Only show what would be lost.") var dryRun = false
+    @Flag(help: "Only show what would be lost, and whether it would be refused.") var dryRun = false
     @Flag(name: [.short, .long], help: "Do not ask; needed without a terminal.") var yes = false
 
     /// - Parameters:
     ///   - name: the snapshot as the user named it.
+    ///   - path: where it can be read; again and again, if this is a dry run.
     ///   - state: what it holds, if it was made from a directory of backups.
+    ///   - differences: what that state has taken from a later one.
     /// - Returns: false after a dry run.
     /// - Throws: if the user declines, or may not restore.
     func isGiven(
         for name: String,
+        at path: String,
         state: RebuiltState? = nil,
+        differences: [String] = [],
+        choices: RestoreChoices,
         by client: ConsulClient,
         asJSON: Bool
     ) async throws -> Bool {
         guard dryRun || !yes else { return true }
         try await Self.requireRight(at: client)
-        var preview = Preview(file: name, address: client.address)
+        var preview = Preview(file: name, address: client.address, differences: differences)
         if let state {
             (preview.time, preview.counts) = (state.time, state.counts)
-        } else if let head = try head(of: name) {
+        } else if let head = try head(of: name, at: path) {
             preview.time = TimeText.text(milliseconds: head.time)
             preview.counts = Dictionary(uniqueKeysWithValues: head.counts.named.map { ($0, $1) })
         }
@@ -37,6 +42,7 @@ struct RestoreConsent: ParsableArguments {
             try Consent.require("Go on?", preview: preview.lines)
             return true
         }
+        preview.differences += try await Self.rehearse(path, choices, at: client)
         if asJSON { try Terminal.json(preview) } else { preview.lines.forEach(Terminal.line) }
         return false
     }
@@ -54,13 +60,26 @@ struct RestoreConsent: ParsableArguments {
         )
     }
 
+    /// Has the server check the snapshot as for a restore. `?stale` makes a server that knows no dry
+    /// run refuse the request, instead of restoring.
+    /// - Returns: what would not be as the snapshot has it.
+    private static func rehearse(_ path: String, _ choices: RestoreChoices, at client: ConsulClient)
+        async throws -> [String]
+    {
+        let query = choices.query + [("dry-run", "true"), ("stale", nil)]
+        do throws(CommandFailure) {
+            return try await RunningRestore(sending: path, query: query, by: client).differences
+        } catch .refused(500, "stale not allowed for restore", _) {
+            Terminal.printError("warning: this server cannot tell whether it would refuse")
+            return []
+        }
+    }
+
     /// Reads the snapshot's description. Returns nil if the file is not Roost's, or is a pipe that
     /// must stay unread for the restore.
-    private func head(of name: String) throws -> ArchiveHead? {
+    private func head(of name: String, at path: String) throws -> ArchiveHead? {
         do {
-            if dryRun {
-                return try InputFile.withPath(of: name) { try Self.verify($0, named: name) }
-            }
+            if dryRun { return try Self.verify(path, named: name) }
             if name == "-" { return nil }
             return try SnapshotFile.naming(name) {
                 let file = try BackupFile(name)
@@ -125,6 +144,7 @@ struct RestoreConsent: ParsableArguments {
         var time: String?
         var counts: [String: UInt64]?
         var currentCounts: [String: UInt64]?
+        var differences: [String] = []
 
         var lines: [String] {
             let rows = ["Keys", "Znodes", "Ephemerals", "ZooKeeperSessions"].map { name in
@@ -132,6 +152,7 @@ struct RestoreConsent: ParsableArguments {
             }
             let table = Terminal.lines(of: [["WHAT", "NOW", "SNAPSHOT"]] + rows)
             return ["A restore of \(file) replaces the data of the cluster at \(address)."] + table
+                + differences
                 + [
                     "Every write since \(time ?? "the snapshot") will be lost.",
                     "A restore has no undo. Sessions keep their locks and ephemeral znodes.",

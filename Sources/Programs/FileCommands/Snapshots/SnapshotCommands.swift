@@ -25,7 +25,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
 
             EXIT CODES
               0   success
-              1   a restore was not confirmed
+              1   a restore was not confirmed, or its backup needs a choice
               2   refused by the server
               3   server unreachable
               4   file cannot be read or written, or --to is outside the backup
@@ -243,7 +243,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 In a new cluster, and in a running one that takes another cluster's snapshot, the \
                 snapshot's sessions end. For a minute the cluster then grants no lock and creates \
                 no ephemeral znode. --no-lock-delay prevents both. Indexes go on above the \
-                snapshot's and above the clock's microseconds, so that fencing numbers keep rising.
+                snapshot's and above a count of the clock, so that fencing numbers keep rising.
 
                 From a directory of backups, it restores the newest state, or the one at --to. The \
                 directory may have the files of several servers. If a file that it needs is \
@@ -251,12 +251,15 @@ package struct SnapshotCommands: AsyncParsableCommand {
 
                 A running cluster keeps its sessions with their locks and ephemeral znodes, and \
                 the token that you use. Tokens, policies and roles that were deleted or changed \
-                after the snapshot, or after --to, stay so, and existing znodes keep their access \
-                lists, unless you give --revive-tokens.
+                after the snapshot, or after --to, stay so, and a znode gets the narrower of its \
+                two access lists, unless you give --revive-tokens. If neither list is narrower, \
+                nothing is restored until you choose with --lists. The output names each object \
+                that is not as the snapshot has it.
 
                 EXAMPLES
                   roost snapshot restore monday.snap --dry-run
                   roost snapshot restore monday.snap --address http://10.0.0.2:8500
+                  roost snapshot restore monday.snap --lists present
                   roost snapshot restore monday.snap --data-dir /var/lib/roost --name n1
                   roost snapshot restore /backup/roost --data-dir /var/lib/roost
                   roost snapshot restore /backup/roost --to 2026-11-25T12:00:00Z
@@ -272,11 +275,8 @@ package struct SnapshotCommands: AsyncParsableCommand {
         @Option(help: "Data directory to create.") var dataDir: String?
         @Option(help: "With --data-dir: name of the new node; default: n1.") var name: String?
         @Option(index: "With --data-dir: begin at an even higher index.") var firstIndex: UInt64?
-        @Flag(help: "Keep another cluster's sessions, and grant locks at once.")
-        var noLockDelay = false
+        @OptionGroup var choices: RestoreChoices
         @OptionGroup var consent: RestoreConsent
-        @Flag(help: "Also undo deletions and changes of tokens, policies, roles and access lists.")
-        var reviveTokens = false
         @OptionGroup var options: ClientOptions
 
         func validate() throws {
@@ -300,29 +300,35 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 }
             }
             try await options.perform { client in
-                guard try await consent.isGiven(for: file, by: client, asJSON: options.json) else {
-                    return
-                }
-                try await send(file, by: client).show(asJSON: options.json)
+                // A dry run reads the file twice, which a pipe does not allow.
+                let copy = consent.dryRun ? try InputFile.withPath(of: file, reopen) : nil
+                defer { extendLifetime(copy) }
+                let isGiven = try await consent.isGiven(
+                    for: file,
+                    at: copy.map { "/proc/self/fd/\($0.fileDescriptor)" } ?? file,
+                    choices: choices,
+                    by: client,
+                    asJSON: options.json
+                )
+                if isGiven { try await send(file, by: client).show(asJSON: options.json) }
             }
         }
 
+        private func reopen(_ path: String) throws -> FileHandle {
+            try SnapshotFile.naming(file) { try FileHandle(forReadingFrom: URL(filePath: path)) }
+        }
+
         private func send(_ path: String, by client: ConsulClient) async throws -> RunningRestore {
-            try await RunningRestore(
-                sending: path,
-                revivesTokens: reviveTokens,
-                delaysLocks: !noLockDelay,
-                by: client
-            )
+            try await RunningRestore(sending: path, query: choices.query, by: client)
         }
 
         private var beginning: SnapshotRestore.Beginning {
             let first = LogIndex(firstIndex ?? 1)
-            return .init(name: name ?? "n1", firstIndex: first, delaysLocks: !noLockDelay)
+            return .init(name: name ?? "n1", firstIndex: first, delaysLocks: !choices.noLockDelay)
         }
 
         private func restoreDirectory() async throws {
-            let restore = try DirectoryRestore(file, to: to, revivesTokens: reviveTokens, backups)
+            let restore = try DirectoryRestore(file, to: to, choices: choices, backups)
             if let dataDir {
                 return try SnapshotFile.reporting {
                     try restore.create(dataDir, as: beginning, asJSON: options.json)
@@ -334,7 +340,10 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 ) {
                     try await consent.isGiven(
                         for: file,
+                        at: $1,
                         state: $0,
+                        differences: $2,
+                        choices: choices,
                         by: client,
                         asJSON: options.json
                     )

@@ -109,12 +109,19 @@ public enum RestoreScope: UInt8, Sendable {
 
     private static let termsBit: UInt8 = 0x80
     private static let delayBit: UInt8 = 0x40
+    private static let decisionBit: UInt8 = 0x20
 
     public func encode(with terms: RestoreTerms?, into writer: inout ByteWriter) {
         guard let terms else { return writer.integer(rawValue) }
-        writer.integer(rawValue | Self.termsBit | (terms.delaysLocks ? Self.delayBit : 0))
+        var tag = rawValue | Self.termsBit
+        if terms.delaysLocks { tag |= Self.delayBit }
+        if terms.decision != nil { tag |= Self.decisionBit }
+        writer.integer(tag)
         writer.bool(terms.revivesTokens)
         writer.varBytes(terms.cluster.bytes)
+        guard let decision = terms.decision else { return }
+        writer.varint(decision.foreignIndex)
+        writer.varBytes(decision.condition)
     }
 
     @_lifetime(reader: copy reader)
@@ -123,7 +130,7 @@ public enum RestoreScope: UInt8, Sendable {
     {
         let offset = reader.offset
         let tag: UInt8 = try reader.integer()
-        let flags = tag & termsBit != 0 ? termsBit | delayBit : 0
+        let flags = tag & termsBit != 0 ? termsBit | delayBit | decisionBit : 0
         guard let scope = RestoreScope(rawValue: tag & ~flags) else {
             throw .badTag(offset: offset, tag: UInt64(tag))
         }
@@ -132,6 +139,10 @@ public enum RestoreScope: UInt8, Sendable {
         let cluster = ByteString(try reader.byteArray())
         var terms = RestoreTerms(cluster: cluster, revivesTokens: revivesTokens)
         terms.delaysLocks = tag & delayBit != 0
+        if tag & decisionBit != 0 {
+            let (index, condition) = (try reader.varint(), try reader.byteArray())
+            terms.decision = RestoreDecision(foreignIndex: index, condition: condition)
+        }
         return (scope, terms)
     }
 }
@@ -141,6 +152,7 @@ public enum RestoreScope: UInt8, Sendable {
 /// ```
 /// the scope UInt8, plus 0x80 if terms follow: revivesTokens 0/1, cluster byte string
 ///                  with terms, plus 0x40 for delaysLocks
+///                  with terms, plus 0x20 if these follow: foreignIndex varint, condition bytes
 /// ```
 public struct RestoreTerms: Equatable, Sendable {
     /// The ID of the snapshot's cluster; empty if it has none.
@@ -149,10 +161,27 @@ public struct RestoreTerms: Equatable, Sendable {
     public var revivesTokens: Bool
     /// Whether another cluster's sessions end, and a `FirstDelay` begins. Needs level 14.
     public var delaysLocks = false
+    /// Set from level 15 on.
+    public var decision: RestoreDecision?
 
     public init(cluster: ByteString = "", revivesTokens: Bool = false) {
         self.cluster = cluster
         self.revivesTokens = revivesTokens
+    }
+}
+
+/// What the proposer of a restore tells its last step, from level 15 on. The rights that survive
+/// are already in the staged rows.
+public struct RestoreDecision: Equatable, Sendable {
+    /// The lowest index of the restore, if the snapshot is another cluster's.
+    public var foreignIndex: UInt64
+    /// A hash of the running cluster's rights, as the proposer has seen them. The last step fails
+    /// if it finds others. Empty if no rights are to survive.
+    public var condition: [UInt8]
+
+    public init(foreignIndex: UInt64, condition: [UInt8]) {
+        self.foreignIndex = foreignIndex
+        self.condition = condition
     }
 }
 
@@ -166,6 +195,8 @@ public enum RestoreOutcome: Equatable, Sendable {
     case busy
     /// The restore is not under way, and has changed nothing.
     case dropped
+    /// Rights have changed since the `RestoreDecision`, so the restore was dropped.
+    case outdated
     /// The step is malformed or does not fit the state; the text says why.
     case invalid(String)
 }

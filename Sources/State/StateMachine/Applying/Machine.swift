@@ -18,6 +18,8 @@ public final class Machine {
     private let tables: StateTables
     /// The summary as of the last committed batch.
     public private(set) var summary: StateSummary
+    /// The index of the newest state whose revocations this one has taken; it is not stored.
+    public private(set) var laterIndex: UInt64 = 0
     /// How change records are made; nil turns them off.
     public var recording: Recording?
     /// A transaction's results are not collected beyond this size. That never affects the state.
@@ -188,11 +190,15 @@ public final class Machine {
         (summary, caches) = try batch.finish {}
     }
 
-    /// Gives the znodes of a state that is about to be restored the access lists that they have in
-    /// a later state of its cluster; see `LaterLists`.
-    public func adoptAccessLists(of later: borrowing StateView) throws(StateError) {
+    /// Changes a state that is about to be restored, outside any entry.
+    /// - Parameter laterIndex: the index of the state from which the changes come.
+    func edit(at laterIndex: UInt64, _ body: (inout ApplyTransaction) throws(StateError) -> Void)
+        throws(StateError)
+    {
         var batch = try begin()
-        try batch.adoptLists(of: later)
+        self.laterIndex = max(self.laterIndex, laterIndex)
+        batch.entry.index = max(summary.clientIndex, laterIndex)
+        try body(&batch)
         (summary, caches) = try batch.finish {}
     }
 

@@ -117,15 +117,9 @@ package struct ZnodeImport {
     /// Stores an access list unchanged, even with unknown schemes, and returns its ID.
     package func intern(_ entries: [ACLEntry]) throws(StateError) -> ACLID {
         if entries == [.open] { return .open }
-        let list = ACLCodec.encode(entries)
-        let worldReads = entries.contains {
-            $0.identity == .anyone && $0.permissions.contains(.read)
-        }
-        return try state.write(bytes: list.count) {
+        return try state.write(bytes: ACLCodec.encode(entries).count) {
             batch throws(StateError) -> ACLID in
-            let id = try batch.intern(list.rawSpan, worldReads: worldReads)
-            try batch.markUsed(id)
-            return id
+            try batch.intern(entries)
         }
     }
 

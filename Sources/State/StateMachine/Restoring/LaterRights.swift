@@ -5,8 +5,12 @@ internal import LogCommands
 /// What a later state has made of a snapshot's tokens and other ACL objects. Any change may be a
 /// revocation, even a new link to a policy that denies. So from level 14 on a restore keeps the
 /// later version of each object, with what it links to, and brings back none that was deleted.
+///
+/// Level 14 applies these rules in the log (`Legacy/AppliedRights`), and there they must not change.
 struct LaterRights {
-    private let lineage: Lineage
+    private let descent: Descent
+    /// Gets the names of the objects that differ, unless it is nil.
+    var report: RestoreReport?
     /// Each object's `ACLObjectKind`, followed by its ID.
     fileprivate let deleted: SpillList
     /// Each object's kind, followed by its later row.
@@ -23,8 +27,8 @@ struct LaterRights {
     /// The prefixes of the rows in `meta` that `compare` reads.
     static let prefixes = [ACLKey.tag, TokenKey.tag]
 
-    init(_ lineage: Lineage, beside environment: Environment) {
-        self.lineage = lineage
+    init(_ descent: Descent, beside environment: Environment) {
+        self.descent = descent
         (deleted, changed) = (SpillList(beside: environment), SpillList(beside: environment))
         (linked, tokens) = (SpillList(beside: environment), SpillList(beside: environment))
     }
@@ -65,17 +69,30 @@ struct LaterRights {
     ) throws(StateError) {
         let (kind, id) = (Object.kind, saved.definition.id)
         let isRemembered = try later.hasDeleted(secret: kind.deletionName(of: id))
-        let mayBeGone = lineage == .direct || isRemembered
+        let mayBeGone = descent.deletesObjects || isRemembered
         guard let present = try later.storedObject(Object.self, id: id) else {
             guard mayBeGone else { return }
-            differenceCount += 1
+            let isSure = descent.lineage == .direct || isRemembered
+            note(isSure ? .deleted : .doubted, saved.definition)
             return try deleted.add([kind.rawValue] + id.bytes)
         }
         let isSame = present.createIndex == saved.createIndex
         guard isSame ? present.modifyIndex > saved.modifyIndex : mayBeGone else { return }
-        if present.definition != saved.definition { differenceCount += 1 }
+        if present.definition != saved.definition { note(.changed, saved.definition) }
         try changed.add(Self.row(of: present))
         if let role = present.definition as? RoleDefinition { try link(role.links, in: later) }
+    }
+
+    private mutating func note<Object: ACLObject>(_ fate: RestoreReport.Fate, _ object: Object) {
+        differenceCount += 1
+        let kind =
+            switch Object.kind {
+            case .policy: "policy"
+            case .role: "role"
+            case .authMethod: "auth method"
+            case .bindingRule: "binding rule"
+            }
+        report?.add(fate, kind, Object.kind == .bindingRule ? object.id : object.name)
     }
 
     /// A token is known by its secret, which may have been given to a new token since.
@@ -88,9 +105,12 @@ struct LaterRights {
         let isSame =
             present.createIndex == saved.createIndex
             && present.definition.accessor == saved.definition.accessor
-        guard isSame ? present.modifyIndex > saved.modifyIndex : lineage == .direct || isRemembered
-        else { return }
-        if present.definition != saved.definition { differenceCount += 1 }
+        let mayBeGone = descent.deletes(saved.definition) || isRemembered
+        guard isSame ? present.modifyIndex > saved.modifyIndex : mayBeGone else { return }
+        if present.definition != saved.definition {
+            differenceCount += 1
+            report?.add(.changed, "token", saved.definition.accessor)
+        }
         if saved.isManagement, !present.isManagement { demotesManagement = true }
         var writer = ByteWriter(reserving: 256)
         present.encode(into: &writer)
@@ -132,19 +152,6 @@ struct LaterRights {
 }
 
 extension ApplyTransaction {
-    /// Compares the staged objects with those of the running cluster.
-    func laterRights(than staging: Staging, _ lineage: Lineage) throws(StateError) -> LaterRights {
-        var rights = LaterRights(lineage, beside: transaction.environment)
-        for number in 0..<staging.pieceCount {
-            let piece = try stagedPiece(number)
-            for row in try Self.rows(ofStaged: piece) {
-                guard row.table == .meta else { return rights }
-                try rights.compare(Array(piece[row.key]), Array(piece[row.value]), with: view)
-            }
-        }
-        return rights
-    }
-
     /// Repeats the later changes in the snapshot's rows.
     mutating func reinstate(_ rights: LaterRights) throws(StateError) {
         for entry in rights.deleted {

@@ -19,6 +19,12 @@ public enum RestoreLimits {
     /// The size of a staged record: one page of LMDB, so that it needs no adjacent free pages.
     /// From level 13 on, that page has room for the row's seal too.
     static func chunkBytes(at level: ClusterLevel) -> Int { level >= .thirteen ? 4_070 : 4_080 }
+    /// How often a restore is decided and staged, if rights keep changing meanwhile.
+    public static let attemptsMax = 3
+    /// The znodes that a refusal names, and those that a report names.
+    static let refusedNamesMax = 20
+    static let reportedZnodesMax: UInt64 = 1_000
+    static let reportedNameBytesMax = 512
     /// The longest key that LMDB accepts.
     static let keyBytesMax = 511
 }
@@ -31,6 +37,7 @@ enum RestoredTable: UInt8, CaseIterable {
     /// Keys in `meta` that belong to the running cluster, and those of Consul's data.
     private static let clusterPrefixes =
         prefixes("member", "summary", "patrol", "restore") + prefixes(of: .event)
+        + [RemovedList.tag]
     private static let consulPrefixes =
         prefixes("token", "secret", "expiry", "acl", "object") + [LongNames.keys.tag]
     private static let znodePrefixes = prefixes("lists") + [LongNames.znodes.tag]

@@ -2,17 +2,22 @@ internal import Bytes
 public import LMDB
 public import LogCommands
 
-/// Reads a snapshot's state as the pieces of a restore. The state must not change meanwhile.
+/// Reads a snapshot's state as the pieces of a restore. Only `decide` may change that state.
 public struct RestoreSource: Sendable {
     public let scope: RestoreScope
-    public let summary: StateSummary
+    public private(set) var summary: StateSummary
+    /// The level at which the snapshot was saved, before it was raised to the cluster's.
+    public var savedLevel: ClusterLevel
     /// Whether the restore also brings back the tokens that the cluster has deleted, and takes back
     /// all other changes of ACLs and of the znodes' access lists.
     public var revivesTokens = false
+    public var lists: ListChoice?
     /// Whether holders from the snapshot's cluster may still be at work, if that is another one.
     public var delaysLocks = true
     /// The ID of the snapshot's cluster; nil if it has none, as another program's snapshot.
     private let cluster: ByteString?
+    public private(set) var report = RestoreReport()
+    private var decision = RestoreDecision(foreignIndex: 0, condition: [])
     private let environment: Environment
     private let tables: StateTables
     private let pieceBytes: Int
@@ -29,11 +34,36 @@ public struct RestoreSource: Sendable {
         let reading = try Self.reading(environment)
         let view = StateView(reading.reader, tables: tables)
         summary = try view.summary
+        savedLevel = summary.level
         cluster = try view.members.clusterID
         self.scope = scope
         self.environment = environment
         self.tables = tables
         self.pieceBytes = pieceBytes
+    }
+
+    /// Repeats the running cluster's revocations in the snapshot's state, and starts reading it
+    /// anew. Call it before each `beginning`, and stop if the report then has a refusal.
+    /// - Parameter now: milliseconds since 1970.
+    public mutating func decide(by live: borrowing StateView, now: Int64) throws(StateError) {
+        let (lineage, end) = (try lineage(to: live), try live.summary)
+        (remaining, start) = (RestoredTable.allCases[...], [])
+        let index = RestoredIndex.first(above: summary.clientIndex, now: now)
+        decision = RestoreDecision(foreignIndex: min(index, RestoreLimits.indexMax), condition: [])
+        report.lengthensIndex =
+            summary.level == .fourteen && lineage == .foreign
+            && max(end.clientIndex, summary.clientIndex) < RestoredIndex.tooLong
+        guard !revivesTokens else { return }
+        var terms = Reconciliation(lineage: lineage, scope: scope, savedLevel: savedLevel)
+        (terms.lists, terms.isOverruled) = (lists, summary.level == .fourteen)
+        let machine = try Machine(environment: environment, tables: tables)
+        try machine.edit(at: end.clientIndex) { batch throws(StateError) in
+            _ = try batch.reconcile(with: live, terms, &report)
+        }
+        summary = machine.summary
+        var (condition, pieces) = (try RestoreCondition(lineage, end, in: live), self)
+        while let piece = try pieces.nextPiece(), try condition.add(piece, in: live) {}
+        decision.condition = condition.digest
     }
 
     /// The step that begins the restore.
@@ -42,6 +72,7 @@ public struct RestoreSource: Sendable {
         summary.encode(into: &writer)
         var terms = RestoreTerms(cluster: cluster ?? "", revivesTokens: revivesTokens)
         terms.delaysLocks = delaysLocks && summary.level >= .fourteen
+        if summary.level >= .fifteen { terms.decision = decision }
         return .begin(scope, summary: writer.bytes, summary.level >= .thirteen ? terms : nil)
     }
 
@@ -81,21 +112,20 @@ public struct RestoreSource: Sendable {
         return Lineage(of: summary, to: try live.summary, isSameCluster: isSameCluster)
     }
 
-    /// The number of the snapshot's ACL objects whose deletion or change a restore at its level
-    /// would undo. Expired tokens do not count.
+    /// The number of the snapshot's ACL objects whose deletion or change a restore below level 14
+    /// could undo. Expired tokens do not count.
     public func countRevocations(in live: borrowing StateView, at time: Int64) throws(StateError)
         -> Int
     {
         let reading = try Self.reading(environment)
         let saved = StateView(reading.reader, tables: tables)
-        guard summary.level < .fourteen else { return try live.countDisplaced(of: saved) }
-        let lineage = try lineage(to: live)
-        var rights = LaterRights(lineage, beside: environment)
+        let descent = Descent(try lineage(to: live))
+        var rights = LaterRights(descent, beside: environment)
         try rights.compare(saved, with: live)
         var count = rights.differenceCount
         guard summary.level < .thirteen else { return count }
         for token in try saved.tokens.map(\.definition) where !token.isExpired(at: time) {
-            if try live.hasRevoked(token, lineage) { count += 1 }
+            if try live.hasRevoked(token, descent) { count += 1 }
         }
         return count
     }

@@ -50,20 +50,18 @@ extension ApplyTransaction {
         )
     }
 
-    private func lineage(of staging: Staging) throws(StateError) -> Lineage {
+    func lineage(of staging: Staging) throws(StateError) -> Lineage {
         let origin = staging.terms?.cluster ?? ""
         let isSameCluster = try view.members.clusterID == origin && !origin.bytes.isEmpty
         return Lineage(of: staging.snapshot, to: summary, isSameCluster: isSameCluster)
     }
 
     /// Gives this entry an index above all of the snapshot's. Another cluster may have given out
-    /// fencing numbers after its snapshot, so from level 14 on the index then also reaches the
-    /// clock's microseconds, as in a cluster that is restored as new.
+    /// fencing numbers after its snapshot, so the index then skips those too.
     private mutating func raiseIndex(above staging: Staging, _ lineage: Lineage) {
         var index = max(entry.index, staging.snapshot.clientIndex + 1)
-        if summary.level >= .fourteen, lineage == .foreign {
-            let milliseconds = UInt64(max(entry.timeMilliseconds, 0))
-            index = max(index, min(milliseconds, RestoreLimits.indexMax / 1_000) * 1_000)
+        if lineage == .foreign {
+            index = max(index, staging.terms?.decision?.foreignIndex ?? foreignIndexByClock)
         }
         summary.restores.indexOffset += index - entry.index
         entry.index = index

@@ -89,6 +89,10 @@ extension ApplyTransaction {
             guard staging.snapshot.level == summary.level else {
                 return .invalid("the cluster's level has risen meanwhile")
             }
+            guard try meetsCondition(of: staging) else {
+                try dropStaging()
+                return .outdated
+            }
             try replaceRows(by: staging)
             return .restored(index: entry.index)
         case .abandon(let pieceCount):
@@ -108,7 +112,11 @@ extension ApplyTransaction {
         guard let snapshot = try? StateSummary(decoding: bytes.rawSpan),
             snapshot.level == summary.level
         else { return .invalid("the snapshot is not at the cluster's level") }
-        guard snapshot.clientIndex <= RestoreLimits.indexMax else {
+        guard (terms?.decision != nil) == (summary.level >= .fifteen) else {
+            return .invalid("the restore was not prepared for the cluster's level")
+        }
+        guard max(snapshot.clientIndex, terms?.decision?.foreignIndex ?? 0) <= RestoreLimits.indexMax
+        else {
             return .invalid("the snapshot's index is too high")
         }
         let now = entry.steadyMilliseconds

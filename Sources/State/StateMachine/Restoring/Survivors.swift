@@ -4,8 +4,8 @@ internal import LMDB
 internal import LogCommands
 
 /// What a restore does not take back, from level 13 on: sessions with their locks and ephemeral
-/// znodes, the deletions of tokens, and the token that performs it. From level 14 on, `LaterRights`
-/// and `LaterLists` too.
+/// znodes, the deletions of tokens, and the token that performs it. From level 15 on, also
+/// `LockCounts` and the memory of changed access lists. Other rights are the proposer's business.
 struct Survivors {
     /// Whether the sessions that only the snapshot has end.
     fileprivate var endsSessions = false
@@ -15,6 +15,9 @@ struct Survivors {
     fileprivate var rights: LaterRights?
     fileprivate var changedForms: SpillList?
     fileprivate var lists: LaterLists?
+    fileprivate var lockCounts: LockCounts?
+    /// Each znode's key, followed by its list as a `RemovedList` has it.
+    fileprivate var changedLists: SpillList?
     fileprivate var performer: KeptToken?
 
     /// The kinds of names that are marked while the rows are replaced; see `Staging`.
@@ -37,20 +40,23 @@ extension ApplyTransaction {
         survivors.endsSessions = lineage != .foreign || terms.delaysLocks
         if staging.scope.hasZnodes {
             survivors.ephemerals = try saveEphemerals(endingOthers: survivors.endsSessions)
-            if summary.level >= .fourteen, !terms.revivesTokens {
+            if appliesLaterRights, !terms.revivesTokens {
                 survivors.lists = try laterLists(than: staging, lineage)
             }
+            if summary.level >= .fifteen { survivors.changedLists = try changedLists() }
         }
         guard staging.scope.hasConsulData else { return survivors }
         survivors.locks = try saveLocks()
         survivors.performer = try performingToken()
         if summary.level >= .fourteen { survivors.changedForms = try changedForms() }
-        if !terms.revivesTokens {
-            survivors.revokedTokens = try revokedTokens(in: staging, lineage)
-            if summary.level >= .fourteen {
-                survivors.rights = try laterRights(than: staging, lineage)
-            }
+        if summary.level >= .fifteen {
+            survivors.lockCounts = try LockCounts(of: view, beside: transaction.environment)
         }
+        guard !terms.revivesTokens else { return survivors }
+        // From level 15 on only the tokens that were deleted during the upload are left.
+        let remembered = summary.level >= .fifteen ? .interrupted : lineage
+        survivors.revokedTokens = try revokedTokens(in: staging, remembered)
+        if appliesLaterRights { survivors.rights = try laterRights(than: staging, lineage) }
         return survivors
     }
 
@@ -66,6 +72,8 @@ extension ApplyTransaction {
         if let rights = survivors.rights { try reinstate(rights) }
         if let performer = survivors.performer { try preventLockout(of: performer) }
         if let forms = survivors.changedForms { try rememberDisplaced(forms) }
+        if let lists = survivors.changedLists { try rememberDisplaced(lists: lists) }
+        if let counts = survivors.lockCounts { try raise(counts) }
     }
 
     /// Call it when the catalog has the living nodes again.

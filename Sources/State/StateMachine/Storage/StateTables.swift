@@ -8,6 +8,7 @@ public import LMDB
 /// | meta | "member", node UInt64 / "members" | MemberRecord / next number UInt64 |
 /// | meta | "memberDelay" | see `FirstDelay` |
 /// | meta | "patrol" | see `Scrubber` |
+/// | meta | "removed", and more | see `RemovedList` |
 /// | meta | "token", 00, accessor / "secret", 00, SHA-256 / "tokens" | see `TokenKey` |
 /// | meta | "expiry", 00 / "acl", 00 / "aclName", 00, and more | see `TokenKey`, `ACLKey` |
 /// | meta | "secretGone", 00, SHA-256, and more | see `DeletedSecretRing` |

@@ -11,7 +11,7 @@ internal import LogCommands
 /// ```
 /// A full ring forgets its oldest secret. Tokens that come and go in masses have rings of their
 /// own, so they cannot push out the secrets that settings and files name.
-public enum DeletedSecretRing: UInt8, Sendable {
+public enum DeletedSecretRing: UInt8, CaseIterable, Sendable {
     /// Management tokens, and those that were created with `refusesDeletedSecret`.
     case configured
     case ordinary
@@ -78,7 +78,7 @@ extension StateView {
         return span.copiedBytes()
     }
 
-    fileprivate func turn(of ring: DeletedSecretRing) throws(StateError) -> UInt64 {
+    func turn(of ring: DeletedSecretRing) throws(StateError) -> UInt64 {
         guard let row = try metaRow(DeletedSecretKey.turnTag + [ring.rawValue]) else { return 0 }
         guard row.count == 8 else { throw .damaged(table: "meta", detail: "deleted secrets") }
         return row.rawSpan[word: 0]

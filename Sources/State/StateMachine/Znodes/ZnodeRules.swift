@@ -240,6 +240,7 @@ extension ApplyTransaction {
             identities: identities
         )
         try recordPrevious(record, key: key)
+        if record.hasChangedList { try rememberList(of: record, key: key) }
         try removePieces(of: record.blob)
         try delete(key, in: tables.znodes)
         try unlist(path.bytes.rawSpan, stored: key, in: .znodes)

@@ -142,6 +142,18 @@ extension ApplyTransaction {
         return id
     }
 
+    /// Stores a list unchanged, even with unknown schemes, and marks it as used.
+    mutating func intern(_ entries: [ACLEntry]) throws(StateError) -> ACLID {
+        if entries == [.open] { return .open }
+        let list = ACLCodec.encode(entries)
+        let worldReads = entries.contains {
+            $0.identity == .anyone && $0.permissions.contains(.read)
+        }
+        let id = try intern(list.rawSpan, worldReads: worldReads)
+        try markUsed(id)
+        return id
+    }
+
     /// The key of a list's ID in `acls`.
     static func key(ofList list: RawSpan) -> KeyBuffer {
         var key = KeyBuffer()

@@ -11,7 +11,7 @@ package import Raft
 package struct SnapshotManifest: Hashable, Sendable {
     /// The newest format of a state that this version reads: `StateSummary.format` at
     /// `ClusterLevel.newest`.
-    package static let formatVersion = 15
+    package static let formatVersion = 16
     static let magic: [UInt8] = Array("ROOSTSN1".utf8)
 
     /// The format of the state in the snapshot.

@@ -77,7 +77,11 @@ struct CommandRouter: Sendable {
                 throw AdminFailure(status: 503, "disabled; see --zookeeper-admin-restore")
             }
             let delaysLocks = request.parameter("no-lock-delay") != "true"
-            let zxid = try await restore(request.body, request.client, delaysLocks)
+            let lists = request.parameter("lists").map(ListChoice.init(rawValue:))
+            if lists == .some(nil) {
+                throw AdminFailure(status: 400, "lists must be present or snapshot")
+            }
+            let zxid = try await restore(request.body, request.client, delaysLocks, lists ?? nil)
             members = [("last_zxid", .number(Int64(clamping: zxid)))]
         }
         return .respond(Self.response(command.name, members))

@@ -16,8 +16,8 @@ package import ZooKeeperProtocol
 /// makes. `SnapshotCommand` limits the rate of snapshots. `MetricsPage` is the other port.
 package struct AdminSources: Sendable {
     package typealias Restore =
-        @Sendable (RequestBody, ClientAddress, _ delaysLocks: Bool) async throws(AdminFailure) ->
-        UInt64
+        @Sendable (RequestBody, ClientAddress, _ delaysLocks: Bool, ListChoice?)
+        async throws(AdminFailure) -> UInt64
 
     /// The sources that need a running node.
     package struct Node: Sendable {

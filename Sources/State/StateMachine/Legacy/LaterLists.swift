@@ -3,7 +3,8 @@ internal import LMDB
 internal import LogCommands
 
 /// The access lists that a later state has given to a snapshot's znodes. Any change may be a
-/// revocation, so from level 14 on a znode that both have keeps the later list.
+/// revocation, so at level 14 a znode that both have keeps the later list. Logs and backups hold
+/// such restores, so this rule never changes; `ListRule` has its place.
 ///
 /// The open list revokes nothing. It stays only if it was set on that very znode: a new cluster's
 /// root, or a znode that was created again, must not expose the snapshot's data.
@@ -68,17 +69,6 @@ extension ApplyTransaction {
             }
         }
         return later
-    }
-
-    /// Gives this state's znodes the lists that they have in a later state of its cluster.
-    mutating func adoptLists(of state: borrowing StateView) throws(StateError) {
-        let lineage = Lineage(of: summary, to: try state.summary, isSameCluster: true)
-        var later = LaterLists(lineage, beside: transaction.environment)
-        var rows = RowPortions(withPrefix: [], in: tables.znodes)
-        while let (key, row) = try rows.next(in: view) {
-            try later.compare(key.rawSpan, row.rawSpan, with: state)
-        }
-        try reinstate(later)
     }
 
     /// Writes the later lists into the snapshot's rows.

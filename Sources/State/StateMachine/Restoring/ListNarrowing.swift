@@ -1,0 +1,124 @@
+internal import Bytes
+internal import LMDB
+internal import LogCommands
+
+/// Gives each znode of a saved state the list that `ListRule` chooses.
+private struct ListNarrowing {
+    enum Verdict {
+        case saved, conflict, overruled
+        case later([ACLEntry])
+    }
+
+    private struct Pair: Hashable {
+        let saved: ACLID
+        let present: ACLID?
+        let isSet: Bool
+    }
+
+    private let terms: Reconciliation
+    /// Znodes share few lists.
+    private var verdicts: [Pair: Verdict] = [:]
+    private static let verdictsMax = 256
+
+    init(_ terms: Reconciliation) { self.terms = terms }
+
+    mutating func verdict(
+        on record: ZnodeRecord,
+        in saved: borrowing StateView,
+        present: ZnodeRecord?,
+        removed: RemovedList?,
+        in later: borrowing StateView
+    ) throws(StateError) -> Verdict {
+        let isSet = present?.hasChangedList == true
+        let pair = Pair(saved: record.acl, present: present?.acl, isSet: isSet)
+        if removed == nil, let known = verdicts[pair] { return known }
+        let own = try saved.aclEntries(record.acl)
+        var lists: [[ACLEntry]] = []
+        if let present { lists.append(try later.aclEntries(present.acl)) }
+        if let removed { lists.append(try removed.entries) }
+        var verdict = Verdict.conflict
+        let list = ListRule.list(saved: own, present: lists, choice: terms.lists)
+        if let list { verdict = list == own ? .saved : .later(list) }
+        if terms.isOverruled, let present, present.acl != .open || isSet,
+            !lists[0].grantsNothing(beyond: list ?? own)
+        {
+            verdict = .overruled
+        }
+        if verdicts.count >= Self.verdictsMax { verdicts = [:] }
+        if removed == nil { verdicts[pair] = verdict }
+        return verdict
+    }
+}
+
+extension ApplyTransaction {
+    mutating func narrowLists(
+        by later: borrowing StateView,
+        _ terms: Reconciliation,
+        _ report: inout RestoreReport
+    ) throws(StateError) {
+        let hasRemoved = try later.removedListCount > 0
+        let doubts = try mayHaveForgotten(later, terms)
+        var narrowing = ListNarrowing(terms)
+        var rows = RowPortions(withPrefix: [], in: tables.znodes)
+        while let (key, row) = try rows.next(in: view) {
+            let record = try StateView.znodeRecord(row.rawSpan)
+            let present = try later.storedRecord(key.rawSpan)
+            // An ephemeral znode never meets another znode's data; see `LivingEphemerals`.
+            if record.isEphemeral || present?.isEphemeral == true && record.childCount == 0 {
+                continue
+            }
+            var removed: RemovedList?
+            if hasRemoved, present?.hasChangedList != true {
+                removed = try later.removedList(key.rawSpan)
+                // A deletion that the saved state knows came before it.
+                if removed != nil, try removed == view.removedList(key.rawSpan) { removed = nil }
+            }
+            if present == nil, removed == nil {
+                if doubts { report.forgotten.add(try path(key, row)) }
+                continue
+            }
+            switch try narrowing.verdict(
+                on: record,
+                in: view,
+                present: present,
+                removed: removed,
+                in: later
+            ) {
+            case .saved: break
+            case .conflict: report.conflicts.add(try path(key, row))
+            case .overruled: report.overruled.add(try path(key, row))
+            case .later(let list):
+                report.add(.relisted, "znode", ByteString(try path(key, row)))
+                try relist(record, key: key, by: list, versionMin: present?.aversion ?? 0)
+            }
+        }
+    }
+
+    /// Below level 15 no list is remembered. But nothing was narrowed in a cluster that has had no
+    /// list beside that of /zookeeper/config.
+    private func mayHaveForgotten(_ later: borrowing StateView, _ terms: Reconciliation)
+        throws(StateError) -> Bool
+    {
+        guard terms.lineage != .foreign, terms.lists == nil else { return false }
+        if terms.savedLevel < .fifteen, try later.summary.aclNewest > AccessListSweep.countMin {
+            return true
+        }
+        return try later.hasForgottenLists(after: summary.clientIndex)
+    }
+
+    private func path(_ key: [UInt8], _ row: [UInt8]) throws(StateError) -> [UInt8] {
+        try view.name(.znode, key.rawSpan, row.rawSpan)
+    }
+
+    private mutating func relist(
+        _ old: ZnodeRecord,
+        key: [UInt8],
+        by list: [ACLEntry],
+        versionMin: Int32
+    ) throws(StateError) {
+        var record = old
+        record.acl = try intern(list)
+        record.aversion = max(old.aversion &+ 1, versionMin)
+        try rewrite(record, key: key.rawSpan)
+    }
+}

@@ -1,0 +1,132 @@
+internal import Bytes
+internal import LMDB
+public import LogCommands
+internal import TextFormats
+
+/// Edits a saved state before it is restored, so that it undoes no revocation of a later state. It
+/// runs at the server or in the command that performs the restore, so its rules need no level.
+struct Reconciliation {
+    var lineage: Lineage
+    var scope = RestoreScope.everything
+    /// The level at which the state was saved.
+    var savedLevel: ClusterLevel
+    var lists: ListChoice?
+    /// Whether `LaterLists` will have the last word.
+    var isOverruled = false
+}
+
+extension Machine {
+    /// Repeats the revocations of a later state of its cluster in this one, which is about to be
+    /// restored. If that deletes or demotes a management token, the later ones are added, since
+    /// they may be its successors. Discard this state if the report has a refusal.
+    /// - Parameter revivesTokens: whether only certificates stay revoked.
+    public func repeatRevocations(
+        of later: borrowing StateView,
+        revivesTokens: Bool,
+        lists: ListChoice?
+    ) throws(StateError) -> RestoreReport {
+        let end = try later.summary
+        let lineage = Lineage(of: summary, to: end, isSameCluster: true)
+        let terms = Reconciliation(lineage: lineage, savedLevel: summary.level, lists: lists)
+        var report = RestoreReport()
+        try edit(at: end.clientIndex) { batch throws(StateError) in
+            if !revivesTokens, try batch.reconcile(with: later, terms, &report) {
+                try batch.keepManagementTokens(of: later)
+            }
+            try batch.mergeRevocations(of: later)
+            try batch.raise(try LockCounts(of: later, beside: batch.transaction.environment))
+        }
+        return report
+    }
+}
+
+extension ApplyTransaction {
+    /// - Returns: whether one of the saved management tokens is none any longer.
+    mutating func reconcile(
+        with later: borrowing StateView,
+        _ terms: Reconciliation,
+        _ report: inout RestoreReport
+    ) throws(StateError) -> Bool {
+        var losesManagement = false
+        if terms.scope.hasConsulData {
+            report.displacedCount = try later.countDisplaced(of: view)
+            let descent = try Descent(terms.lineage, from: view, to: later)
+            losesManagement = try deleteTokens(revokedIn: later, descent, &report)
+            // Policies and roles exist from level 3 on.
+            if summary.level >= .three {
+                var rights = LaterRights(descent, beside: transaction.environment)
+                rights.report = report
+                try rights.compare(view, with: later)
+                try reinstate(rights)
+                report = rights.report ?? report
+                if rights.demotesManagement { losesManagement = true }
+            }
+            try adoptQueries(of: later, terms.lineage, &report)
+        }
+        if terms.scope.hasZnodes { try narrowLists(by: later, terms, &report) }
+        return losesManagement
+    }
+
+    private mutating func deleteTokens(
+        revokedIn later: borrowing StateView,
+        _ descent: Descent,
+        _ report: inout RestoreReport
+    ) throws(StateError) -> Bool {
+        var losesManagement = false
+        var rows = RowPortions(withPrefix: TokenKey.tag, in: tables.meta)
+        while let row = try rows.next(in: view)?.value {
+            let record = try TokenRecord(decoding: row.rawSpan)
+            let token = record.definition
+            guard try later.hasRevoked(token, descent) else { continue }
+            _ = try apply(DeleteToken(accessor: token.accessor))
+            let isSure = try later.hasRevoked(token, Descent(descent.lineage))
+            report.add(isSure ? .deleted : .doubted, "token", token.accessor)
+            if record.isManagement { losesManagement = true }
+        }
+        return losesManagement
+    }
+
+    fileprivate mutating func keepManagementTokens(of later: borrowing StateView) throws(StateError)
+    {
+        for token in try later.tokens(in: .policy(id: TokenDefinition.management))
+        where try view.tokenHolder(of: token.definition.secret) == nil {
+            try keep(try KeptToken(token, in: later))
+        }
+    }
+
+    /// A prepared query lends its token to every caller, so changing or deleting it may be a
+    /// revocation.
+    private mutating func adoptQueries(
+        of later: borrowing StateView,
+        _ lineage: Lineage,
+        _ report: inout RestoreReport
+    ) throws(StateError) {
+        var rows = RowPortions(withPrefix: ObjectKey.object(.preparedQuery, ""), in: tables.meta)
+        while let row = try rows.next(in: view)?.value {
+            let saved = try ObjectRecord(decoding: row.rawSpan)
+            let name = saved.object.name
+            let present = try later.object(.preparedQuery, name: name)
+            let isLater = lineage != .foreign || present?.modifyIndex ?? 0 > saved.modifyIndex
+            guard isLater, present?.object != saved.object, saved.object.lendsToken else {
+                continue
+            }
+            try remove(saved.object)
+            var fate: RestoreReport.Fate = lineage == .direct ? .deleted : .doubted
+            if let present { fate = try store(present) == nil ? .changed : .doubted }
+            report.add(fate, "prepared query", name)
+        }
+    }
+}
+
+extension StoredObject {
+    /// Whether a prepared query has a token. It is stored as a format's number and JSON.
+    fileprivate var lendsToken: Bool {
+        let text = Array(value.dropFirst())
+        guard let json = try? JSONParser.parse(text.rawSpan, depthMax: Self.depthMax) else {
+            return true
+        }
+        return json.value(of: "Token") != .string("")
+    }
+
+    private static let depthMax = 32
+}

@@ -1,0 +1,25 @@
+/// Where the indexes go on after another cluster's state. That cluster may have given out any later
+/// index as a fencing number.
+///
+/// A clock that counts tens of microseconds since 2026 is ahead of every cluster that makes fewer
+/// than 100,000 writes a second on average. It stays below 10^14 until 2057, which matters because
+/// Lua and awk write a longer number with an exponent.
+public enum RestoredIndex {
+    /// The first number that Lua cannot send back.
+    public static let tooLong: UInt64 = 100_000_000_000_000
+
+    private static let startMilliseconds: Int64 = 1_767_225_600_000
+    private static let countPerMillisecond: UInt64 = 100
+
+    /// A state that is ahead of the clock, as one from ZooKeeper can be, skips a tenth of the
+    /// clock's count. So a later restore of it also begins above an earlier one.
+    /// - Parameters:
+    ///   - last: the state's last index, as clients see it.
+    ///   - now: milliseconds since 1970.
+    public static func first(above last: UInt64, now: Int64) -> UInt64 {
+        let elapsed = UInt64(max(now, startMilliseconds + 1) - startMilliseconds)
+        let limit = RestoreLimits.indexMax
+        let count = min(elapsed, limit / countPerMillisecond) * countPerMillisecond
+        return last < count ? count : min(last, limit) + count / 10
+    }
+}
