@@ -136,6 +136,7 @@ import Testing
                 .begin(.everything, summary: [1], RestoreTerms(cluster: "c", revivesTokens: true))
             )
         ),
+        .restore(RestoreCommand(id: 9, .begin(.zooKeeper, summary: [1], decidedTerms))),
         .restore(RestoreCommand(id: 9, .stage(number: 3, rows: Array("hush".utf8)))),
         .restore(RestoreCommand(id: 9, .finish(pieceCount: 4))),
         .restore(RestoreCommand(id: 9, .abandon(ifPieceCount: nil))),
@@ -411,4 +412,10 @@ import Testing
     func addresses(_ text: String, _ endpoint: String) {
         #expect(ClientAddress(text: text, port: 5).endpoint == endpoint)
     }
+}
+
+private var decidedTerms: RestoreTerms {
+    var terms = RestoreTerms(cluster: "c")
+    terms.decision = RestoreDecision(foreignIndex: 1 << 40, condition: [1, 2, 3])
+    return terms
 }

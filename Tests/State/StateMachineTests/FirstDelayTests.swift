@@ -5,12 +5,33 @@ import Testing
 
 /// A cluster with another one's data granted the locks that the other had granted since.
 extension SurvivorTests {
-    @Test func `only another cluster's snapshot raises the index to the clock`() throws {
-        try restore(try save(live))
-        #expect(live.machine.summary.clientIndex == live.index)
-        let microseconds = UInt64(live.time) * 1_000
-        try restore(try save(try Self.cluster("other")))
-        #expect(live.machine.summary.clientIndex >= microseconds)
+    @Test(arguments: [ClusterLevel.fourteen, .fifteen])
+    func `only another cluster's snapshot raises the index to the clock`(level: ClusterLevel) throws {
+        let state = try Self.cluster("own", level: level)
+        try restore(try save(state), into: state)
+        #expect(state.machine.summary.clientIndex == state.index)
+        try restore(try save(try Self.cluster("other", level: level)), into: state)
+        let wanted = level == .fourteen ? UInt64(state.time) * 1_000 : 3_277_440_000_000
+        #expect(state.machine.summary.clientIndex == wanted)
+    }
+
+    @Test func `a new index is short, and rises with the time of the restore`() {
+        for last: UInt64 in [0, 40, 1 << 40, 1_000 << 32, 20_000 << 32] {
+            let index = RestoredIndex.first(above: last, now: Self.now)
+            #expect(index > last + 1_000_000 && index < RestoredIndex.tooLong)
+            #expect(RestoredIndex.first(above: last, now: Self.now + 1) > index)
+        }
+        for now in [Int64.min, 0, .max] { #expect(RestoredIndex.first(above: 1 << 60, now: now) > 1 << 60) }
+    }
+
+    @Test func `level 14 gets no snapshot that would lengthen its index`() throws {
+        let state = try Self.cluster("own", level: .fourteen)
+        for id: ByteString in ["own", "other"] {
+            let saved = try Self.cluster(id, level: .fourteen)
+            var source = try RestoreSource(saved.environment, saved.tables, scope: .everything)
+            try state.read { try source.decide(by: $0, now: Self.now) }
+            #expect((source.report.refusal?.contains("16 digits") == true) == (id == "other"))
+        }
     }
 
     private func beginNewCluster(delaysLocks: Bool) throws {

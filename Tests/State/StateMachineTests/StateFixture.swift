@@ -23,13 +23,18 @@ final class StateFixture {
     static let session = SessionID(0x42)
     static let open = ACLCodec.open
 
-    init(mapBytes: Int = 64 << 20, isBuffered: Bool = false) throws {
+    init(mapBytes: Int = 64 << 20, isBuffered: Bool = false, copying other: StateFixture? = nil) throws {
         var template = Array("/tmp/roost-state-\(String(repeating: "X", count: 6))".utf8CString)
         directory = unsafe template.withUnsafeMutableBufferPointer { buffer in
             guard let start = buffer.baseAddress, let made = unsafe mkdtemp(start) else {
                 preconditionFailure("mkdtemp: errno \(errno)")
             }
             return unsafe String(cString: made)
+        }
+        if let other {
+            let descriptor = unsafe creat("\(directory)/data.mdb", 0o600)
+            defer { close(descriptor) }
+            try other.environment.copy(to: descriptor, compact: false)
         }
         var options = EnvironmentOptions()
         options.mapBytes = mapBytes
@@ -41,6 +46,7 @@ final class StateFixture {
         environment = checkpointer?.environment ?? file
         tables = try StateTables.open(environment)
         machine = try Machine(environment: environment, tables: tables)
+        if let other { (index, headerLevel) = (other.index, other.headerLevel) }
     }
 
     deinit {

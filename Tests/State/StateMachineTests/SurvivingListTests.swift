@@ -1,23 +1,43 @@
 import Bytes
 import LogCommands
-import StateMachine
 import Testing
 
-/// A restore opened the znodes that had been closed since the snapshot.
+@testable import StateMachine
+
+/// A restore opened the znodes that had been closed since the snapshot. Then it gave the snapshot's
+/// data the present lists, and so showed an old password to everybody.
 extension SurvivorTests {
     private static let user = Identity(scheme: "digest", id: "user:hash")
     private static let closed = [ACLEntry(permissions: .all, identity: user)]
 
     private func close(_ path: ByteString, in state: StateFixture) throws {
-        let operation = SetACLOperation(path: path, acl: Self.closed, version: -1)
-        #expect(try state.znode(.setACL(operation, .none)).error == nil)
+        try setList(Self.closed, of: path, in: state)
+    }
+
+    private static func only(_ name: String, _ permissions: Permissions = .all) -> [ACLEntry] {
+        let identity = Identity(scheme: "digest", id: ByteString("\(name):hash"))
+        return [ACLEntry(permissions: permissions, identity: identity)]
+    }
+
+    private func setList(_ list: [ACLEntry], of path: ByteString, in state: StateFixture) throws {
+        let operation = SetACLOperation(path: path, acl: list, version: -1)
+        let owner = IdentityList([Identity(scheme: "super", id: "")])
+        #expect(try state.znode(.setACL(operation, owner)).error == nil)
+    }
+
+    private func list(of path: String, in state: StateFixture) throws -> [ACLEntry]? {
+        let bytes = Array(path.utf8)
+        return try state.read { view in
+            guard let id = try view.znode(bytes.rawSpan)?.acl else { return nil }
+            return try view.aclEntries(id)
+        }
     }
 
     private func isClosed(_ path: String, in state: StateFixture) throws -> Bool {
         try state.setData(path, "") == .failed(.noAuth)
     }
 
-    @Test(arguments: [ClusterLevel.thirteen, .fourteen], [false, true])
+    @Test(arguments: [ClusterLevel.thirteen, .fourteen, .fifteen], [false, true])
     func `from level 14 on a closed znode opens only on request`(
         level: ClusterLevel,
         revivesTokens: Bool
@@ -32,7 +52,7 @@ extension SurvivorTests {
             try restore(saved, into: state)
             for path in paths {
                 #expect(try state.data(path) == Array("old".utf8))
-                #expect(try isClosed(path, in: state) == (level == .fourteen && !revivesTokens))
+                #expect(try isClosed(path, in: state) == (level >= .fourteen && !revivesTokens))
                 #expect(try state.setData(path, "", as: [Self.user]).error == nil)
             }
         }
@@ -47,12 +67,157 @@ extension SurvivorTests {
         #expect(try isClosed("/", in: live) && isClosed("/secret", in: live))
     }
 
-    @Test func `a past state takes the later access lists`() throws {
-        let past = try Self.cluster("own")
-        for state in [past, live] { try state.create("/a") }
-        try close("/a", in: live)
-        try live.read { try past.machine.adoptAccessLists(of: $0) }
-        #expect(try isClosed("/a", in: past))
+    @Test func `a past state takes the narrower lists, also of deleted znodes`() throws {
+        for path in ["/a", "/gone"] { try live.create(path) }
+        try live.create("/opened", acl: Self.closed)
+        let past = try StateFixture(copying: live)
+        for path: ByteString in ["/a", "/gone"] { try close(path, in: live) }
+        try setList([.open], of: "/opened", in: live)
+        try live.delete("/gone")
+        let report = try live.read {
+            try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil)
+        }
+        #expect(report.refusal == nil && report.lines.count == 2)
+        for path in ["/a", "/gone", "/opened"] { #expect(try list(of: path, in: past) == Self.closed) }
         try expectNoFlaw(in: past)
+    }
+
+    @Test(arguments: ["own", "other"] as [ByteString], [nil, .present, .snapshot] as [ListChoice?])
+    func `the narrower list counts, and the user chooses between others`(
+        cluster: ByteString,
+        choice: ListChoice?
+    ) throws {
+        let source = cluster == "own" ? live : try Self.cluster(cluster)
+        let wide = Self.closed + [ACLEntry(permissions: .read, identity: .anyone)]
+        let before = ["/widened": Self.closed, "/narrowed": wide, "/changed": Self.closed]
+        for (path, list) in before { try source.create(path, "secret", acl: list) }
+        var saved = try save(source)
+        saved.lists = choice
+        let after = ["/widened": wide, "/narrowed": Self.closed, "/changed": Self.only("new")]
+        for (path, list) in after {
+            try live.delete(path)
+            try live.create(path, acl: list)
+        }
+        guard let choice else {
+            let refusal = try #require(try decide(saved).report.refusal)
+            #expect(refusal.contains("at /changed. ") && refusal.contains("?lists=present"))
+            return
+        }
+        #expect(try restore(saved).contains("keeps its later access list: znode /narrowed"))
+        for path in ["/widened", "/narrowed"] { #expect(try list(of: path, in: live) == Self.closed) }
+        #expect(try list(of: "/changed", in: live) == (choice == .present ? after : before)["/changed"])
+    }
+
+    enum Removal: CaseIterable { case deleted, createdAgain, restoredAway }
+
+    @Test(arguments: Removal.allCases, ["/db", "/" + long])
+    func `a list that was narrowed before its znode went still counts`(_ way: Removal, path: String)
+        throws
+    {
+        let empty = try save(live)
+        try live.create(path, "secret")
+        let saved = try save(live)
+        try close(ByteString(path), in: live)
+        if way == .restoredAway { try restore(empty) } else { try live.delete(path) }
+        if way == .createdAgain { try live.create(path) }
+        for _ in 0..<2 {
+            try restore(saved)
+            #expect(try list(of: path, in: live) == Self.closed)
+            try live.delete(path)
+        }
+    }
+
+    @Test func `a narrowing does not count before the snapshot, or once it is taken back`() throws {
+        for path in ["/earlier", "/reopened"] { try live.create(path) }
+        try close("/earlier", in: live)
+        try live.delete("/earlier")
+        try live.create("/earlier")
+        let saved = try save(live)
+        try close("/reopened", in: live)
+        for path in ["/earlier", "/reopened"] { try live.delete(path) }
+        try live.create("/reopened")
+        try setList([.open], of: "/reopened", in: live)
+        #expect(try restore(saved).isEmpty)
+        for path in ["/earlier", "/reopened"] { #expect(try list(of: path, in: live) == [.open]) }
+    }
+
+    @Test func `a long list is remembered by its first entries`() throws {
+        try live.create("/db")
+        let saved = try save(live)
+        let users = (0..<200).flatMap { Self.only("user\($0)") }
+        try setList(users, of: "/db", in: live)
+        try live.delete("/db")
+        try restore(saved)
+        let list = try #require(try list(of: "/db", in: live))
+        #expect((20..<200).contains(list.count) && users.starts(with: list))
+    }
+
+    @Test func `the memory of lists is limited, and a restore does not guess beyond it`() throws {
+        try live.create("/db")
+        var saved = try save(live)
+        try close("/db", in: live)
+        try live.delete("/db")
+        func fill(_ range: Range<Int>) throws {
+            try live.machine.edit(at: live.index) { batch throws(StateError) in
+                for number in range {
+                    let key = Array("\(number)".utf8)
+                    try batch.remember(list: [], of: key.rawSpan)
+                }
+            }
+        }
+        try fill(1..<Int(RemovedList.capacity))
+        #expect(try decide(saved).report.lines == ["keeps its later access list: znode /db"])
+        try fill(0..<1)
+        #expect(try decide(saved).report.refusal?.contains("deleted: /db. ") == true)
+        saved.lists = .snapshot
+        #expect(try decide(saved).report.refusal == nil)
+    }
+
+    @Test(arguments: [false, true])
+    func `a snapshot from before level 15 needs a choice if lists were in use`(usesLists: Bool)
+        throws
+    {
+        let state = try Self.cluster("own", level: .fourteen)
+        try state.create("/db")
+        let saved = try save(state)
+        if usesLists { try close("/db", in: state) }
+        try state.delete("/db")
+        try state.machine.raiseLevel(to: .newest)
+        #expect((try decide(saved, by: state).report.refusal != nil) == usesLists)
+    }
+
+    @Test(arguments: [false, true])
+    func `level 14 gets no snapshot whose data it would show to others`(isWidened: Bool) throws {
+        let state = try Self.cluster("own", level: .fourteen)
+        try state.create("/db", acl: Self.closed + Self.only("reader", .read))
+        let saved = try StateFixture(copying: state)
+        try setList(Self.closed + Self.only("reader", isWidened ? .all : []), of: "/db", in: state)
+        var source = try RestoreSource(saved.environment, saved.tables, scope: .everything)
+        try state.read { try source.decide(by: $0, now: Self.now) }
+        #expect((source.report.refusal?.contains("grant more: /db") == true) == isWidened)
+    }
+
+    @Test(arguments: [false, true])
+    func `a list that is set during the upload stops the last step`(deletes: Bool) throws {
+        try live.create("/db")
+        let saved = try save(live)
+        let outcome = try race(saved) {
+            try close("/db", in: live)
+            if deletes { try live.delete("/db") }
+        }
+        #expect(outcome == .outdated)
+        try restore(saved)
+        #expect(try list(of: "/db", in: live) == Self.closed)
+    }
+
+    @Test func `znodes that come and go during the upload stop nothing`() throws {
+        for path in ["/closed", "/plain"] { try live.create(path) }
+        try close("/closed", in: live)
+        let outcome = try race(try save(live)) {
+            for path in ["/closed", "/plain"] { try live.delete(path) }
+            for path in ["/plain", "/new"] { try live.create(path) }
+            try close("/new", in: live)
+        }
+        #expect(outcome == .restored(index: live.index))
     }
 }

@@ -42,15 +42,7 @@ import Testing
         var check = DirectoryCheck(try InspectedDirectory(path))
         try check.run()
         let first = check.log?.commit?.firstIndex ?? .zero
-        return check.findings.isEmpty && first > LogIndex(1 << 50)
-    }
-
-    @Test func `indexes go on at the clock, or far above a state that is ahead of it`() {
-        let now: Int64 = 1_800_000_000_000
-        #expect(SnapshotRestore.skippedIndexCount(after: 40, at: now) == now * 1_000 - 40)
-        let gaps = [now, now + 5].map { SnapshotRestore.skippedIndexCount(after: 1 << 60, at: $0) }
-        #expect(gaps[0] > 1 << 40 && gaps[1] > gaps[0])
-        #expect(SnapshotRestore.skippedIndexCount(after: 1 << 60, at: -1) > 0)
+        return check.findings.isEmpty && first > LogIndex(1 << 40)
     }
 
     /// The later one deleted what the first had created.

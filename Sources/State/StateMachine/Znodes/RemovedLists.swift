@@ -161,7 +161,7 @@ extension ApplyTransaction {
         }
     }
 
-    private mutating func remember(list: [UInt8], of znode: RawSpan) throws(StateError) {
+    mutating func remember(list: [UInt8], of znode: RawSpan) throws(StateError) {
         let turn = try view.removedListCount
         let slot = RemovedList.key(ofTurn: turn)
         if let oldest = try view.words(1, of: slot) {

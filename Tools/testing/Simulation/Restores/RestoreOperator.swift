@@ -15,6 +15,8 @@ final class RestoreOperator {
     private unowned let run: RestoreRun
     private var attempt: Attempt?
 
+    private static let startMilliseconds: Int64 = 1_800_000_000_000
+
     init(in run: RestoreRun) { self.run = run }
 
     private var cluster: SimulationRun { run.cluster }
@@ -38,15 +40,20 @@ final class RestoreOperator {
         let running = cluster.members.filter(\.isUp)
         guard !running.isEmpty else { return }
         do {
-            let snapshot = try run.makeSnapshot()
+            var snapshot = try run.makeSnapshot()
+            let host = cluster.dice.pick(running)
+            let date = Self.startMilliseconds + cluster.now / 1_000
+            try host.process?.front.read { try snapshot.source.decide(by: $0, now: date) }
+            if let reason = snapshot.source.report.refusal {
+                return run.ended(snapshot, .failed(.local(reason)))
+            }
             var sequence = RestoreSequence(
                 id: UInt64(snapshot.number),
                 beginning: snapshot.source.beginning,
                 header: CommandHeader()
             )
             let first = sequence.start(now: now)
-            let place = cluster.dice.pick(running).place
-            attempt = Attempt(snapshot: snapshot, sequence: sequence, place: place)
+            attempt = Attempt(snapshot: snapshot, sequence: sequence, place: host.place)
             attempt?.snapshot.acknowledgedBefore = run.acknowledged
             perform(first)
         } catch { run.fail("no snapshot can be made: \(error)") }
