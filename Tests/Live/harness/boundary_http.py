@@ -106,7 +106,7 @@ ROUTES = [
     ("PUT", "/v1/agent/force-leave/", "far", "prune node-id"),
     ("PUT", "/v1/agent/join/", Framed("127.0.0.1:{}", 1), "wan"),
     ("PUT", "/v1/agent/token/", "default", ""),
-    ("GET PUT", "/v1/snapshot", "", "stale revive-tokens"),
+    ("GET PUT", "/v1/snapshot", "", "stale revive-tokens lists dry-run"),
     *own_routes(),
     # The description leaves out these parameters, which only agents send.
     ("GET", "/v1/roost/agents/events", "", "node after age"),
