@@ -76,7 +76,7 @@ def test_the_number_grows_in_each_new_cluster(launch, tmp_path, first):
         fences.append(fence(server, "job"))
     server.kill()
     fences.append(fence(server.start(), "job"))
-    assert fences == sorted(set(fences)) and (first > 1 or fences[2] > 10**15)
+    assert fences == sorted(set(fences)) and (first > 1 or 10**12 < fences[2] < 10**14)
     assert text(server, "kv", "get", "kept") == "1"
 
 

@@ -13,7 +13,7 @@ import requests
 
 from harness import recorded
 from harness.cluster import expecting, joining, listing, make_leader, roost
-from harness.jute import Session, set_body
+from harness.jute import Session, acl, set_body
 from harness.load import consul_connection, get_raw, put
 from harness.recorded_clusters import differences, without_sessions
 from harness.releases import (
@@ -30,6 +30,7 @@ from harness.releases import (
     wait_for_level,
     wait_until_all_can_rise,
     wait_until_risen,
+    without_seals,
 )
 from harness.rolling import Population
 from harness.servers import Roost, http_get
@@ -119,7 +120,8 @@ def start_old(plan, release, flags=listing, is_restored=False, **options):
         lost, file = start_old(plan, release), three.directory / "saved.snap"
         release.run("snapshot", "save", file, "--address", lost.leader().http)
         lost.discard()
-        release.run("snapshot", "restore", file, "--data-dir", three.nodes[0].data)
+        at_once = ["--no-lock-delay"] if release.level >= 14 else []
+        release.run("snapshot", "restore", file, "--data-dir", three.nodes[0].data, *at_once)
     three.start()
     if not is_restored:
         assert put(consul_connection(three.leader().http), "of", b"before") == (200, b"true")
@@ -329,8 +331,34 @@ def test_a_restore_during_the_upgrade_stops_no_member_and_endangers_no_holder(pl
 
 
 @each_release()
+def test_a_held_level_refuses_a_restore_that_would_show_closed_data(plan, release, launch, tmp_path):
+    if release.level != 14:
+        pytest.skip(f"{release.name} applies level {release.level}, which takes the lists that the server stages")
+    one = plan(1, kind=lambda *arguments: Held(*arguments, release=release)).start()
+    [node] = one.nodes
+    wait_for_level(one, release.level)
+    file = tmp_path / "saved.snap"
+    client = Session(node.zookeeper)
+    client.create("/db", b"password", acls=[acl(31, "digest", "db:hash")])
+    file.write_bytes(ask(node, "GET", "/v1/snapshot").content)
+    client.delete("/db")
+    client.create("/db", b"see the vault", acls=[acl(1, "world", "anyone"), acl(31, "digest", "db:hash")])
+    # A server that knows no dry run must not take one for a restore.
+    words = ["snapshot", "restore", file, "--dry-run", "--address", node.http]
+    said = subprocess.run([launch().binary, *words], capture_output=True, text=True, check=True)
+    assert "cannot tell" in said.stderr
+    assert node.stop() == 0
+    node.release = None
+    node.start()
+    assert Session(node.zookeeper).get("/db")[0] == b"see the vault"
+    reply = ask(node, "PUT", "/v1/snapshot", data=file.read_bytes())
+    assert reply.status_code == 400 and "grant more: /db" in reply.text
+
+
+@each_release(usual=without_seals())
 def test_a_held_level_refuses_a_second_restore_that_could_undo_a_revocation(plan, release):
-    release.require_lower_level()
+    if release.level >= 14:
+        pytest.skip(f"{release.name} applies level 14, which remembers what a restore removes")
     acls = ["--acl-enabled=true", f"--acl-initial-management-token={ROOT}"]
     one = plan(1, kind=lambda *arguments: Held(*arguments, release=release), arguments=acls).start()
     [node] = one.nodes

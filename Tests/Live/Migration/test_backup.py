@@ -64,7 +64,7 @@ def test_what_is_saved_is_what_comes_back(filled, tmp_path):
     try:
         keys, znodes = everything(again)
         restored_at = keys["app/k0"][2]
-        assert restored_at > 10**15 and znodes == before[1]
+        assert 10**12 < restored_at < 10**14 and znodes == before[1]
         assert keys == {key: (value, created, restored_at, flags)
                         for key, (value, created, _, flags) in before[0].items()}
         connection = consul_connection(again.http)

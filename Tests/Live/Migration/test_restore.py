@@ -33,7 +33,7 @@ pytestmark = pytest.mark.roost_only
 
 CONSUL = PEERS_HOME / "consul/usr/bin/consul"
 SECURED = [*ACLS, f"--acl-default-token={ROOT}"]
-FAR = 1 << 52  # above the clock's microseconds, where a restored cluster begins anyway
+FAR = 1 << 52  # above the clock's count, where a restored cluster begins anyway
 DATA_CHANGED = 3
 
 
@@ -206,7 +206,7 @@ def test_a_new_cluster_tells_an_older_session_that_its_later_lock_is_gone(launch
 def test_a_snapshot_of_consul_delays_locks_but_no_ephemeral_znode(launch, kazoo):
     server = launch(arguments=SECURED)
     restored = index(restore(server, (Path(__file__).parents[1] / "Recorded/consul/1.8.7.snap").read_bytes()))
-    assert restored > 1 << 50, "Consul may have given out any lower fencing number after its snapshot"
+    assert 10**12 < restored < 10**14, "Consul may have given out any lower fencing number after its snapshot"
     assert ask(server, "GET", "/v1/session/list").json() == []
     session = ask(server, "PUT", "/v1/session/create", json={"NodeChecks": []}).json()["ID"]
     assert ask(server, "PUT", f"/v1/kv/free?acquire={session}").json() is False
@@ -308,7 +308,7 @@ def test_a_past_state_of_a_backup_has_the_later_revocations(launch, tmp_path):
     for flags, status in ([], 403), (["--revive-tokens"], 200):
         data = tmp_path / f"new{status}"
         said = roost(server, "snapshot", "restore", shelf, "--to", leaked["CreateIndex"], "--data-dir", data, *flags)
-        assert ("stay deleted: 1" in said.stderr) == (not flags)
+        assert (f"stays deleted: token {leaked['AccessorID']}" in said.stdout) == (not flags)
         new = launch(data=data, arguments=SECURED)
         assert ask(new, "GET", "/v1/acl/token/self", leaked["SecretID"]).status_code == status
         assert value(new, "last") is None
