@@ -1,4 +1,4 @@
 /// The release that this program belongs to.
 package enum Release {
-    package static var version: String { "0.26.0" }
+    package static var version: String { "0.27.0" }
 }
