@@ -72,6 +72,8 @@ public struct ReplicaStatus: Sendable {
 
     /// `RenewalRelay.confirmedAt` as of the last tick. No session exists before the first tick.
     package var renewalsConfirmedAt = MonotonicTime.max
+    /// The `StampClock` as of the last tick.
+    var stampTime = StampTime.zero
 
     package init(node: NodeID, name: String) {
         self.node = node

@@ -30,12 +30,14 @@ package final class SharedStatus: Sendable {
         var currentAt: MonotonicTime?
         var renewalsConfirmedAt: MonotonicTime
         var awaitedVoterCount = 1
+        var stampTime: StampTime
     }
 
     func record(_ tick: Tick, contact: Status, now: MonotonicTime, tickMilliseconds: Milliseconds) {
         status.withLock {
             $0.renewalsConfirmedAt = tick.renewalsConfirmedAt
             $0.awaitedVoterCount = tick.awaitedVoterCount
+            $0.stampTime = tick.stampTime
             $0.isTakingOver = tick.isTakingOver
             $0.standing.update(tick.seat)
             $0.clusterCommit = tick.clusterCommit.rawValue

@@ -171,9 +171,11 @@ package struct LoopMetrics: Sendable {
 package struct StateMetrics: Sendable {
     var summary: StateSummary
     var catalog: CatalogCounts
+    var firstDelay: FirstDelay.Remainder
     package private(set) var fills: [LimitFill]
 
-    package init(_ view: borrowing StateView) throws(StateError) {
+    package init(_ view: borrowing StateView, firstDelay: FirstDelay.Remainder) throws(StateError) {
+        self.firstDelay = firstDelay
         summary = try view.summary
         catalog = try view.catalogCounts
         let table = try view.tokenTable

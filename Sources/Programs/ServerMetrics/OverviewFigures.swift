@@ -24,6 +24,8 @@ extension CollectedMetrics {
         report.errors = loops.consul.errors
         report.history = historyReach
         report.fills = fills
+        report.keyDelaySeconds = state?.firstDelay.keySeconds ?? 0
+        report.znodeDelaySeconds = state?.firstDelay.znodeSeconds ?? 0
         return report
     }
 

@@ -123,6 +123,15 @@ enum ServingFamilies {
                     consul: .whole(state.catalog.sessions)
                 )
             )
+            metrics.append(
+                byProtocol(
+                    "roost.restore_lock_delay_seconds",
+                    .gauge,
+                    "Time until new locks or ephemeral znodes are granted after a restore; else 0.",
+                    zooKeeper: .whole(state.firstDelay.znodeSeconds),
+                    consul: .whole(state.firstDelay.keySeconds)
+                )
+            )
         }
         return metrics
     }

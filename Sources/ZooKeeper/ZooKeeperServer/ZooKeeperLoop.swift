@@ -33,6 +33,8 @@ final class ZooKeeperLoop {
     var closings = Closings()
     /// Limits the log lines about digest entries that have no hash.
     var digestLines = LogLineLimiter(linesMax: 1)
+    /// Limits the log lines about ephemeral znodes that are refused after a restore.
+    var delayLines = LogLineLimiter(linesMax: 1)
     /// The words outside the whitelist that were logged. Monitors repeat them, so once is enough.
     var refusedWords: Set<FourLetterWord> = []
     private(set) var connections: [ObjectIdentifier: ZooKeeperConnection] = [:]

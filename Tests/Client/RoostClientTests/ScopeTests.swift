@@ -225,7 +225,7 @@ import Testing
         }
         let recipe = LockName("l", limit: 2)
             .recipe(holder: "", delaysPlaces: true, sender: roost.servers, timing: roost.timing)
-        let fence = Task { try await recipe.acquire("s") {} }
+        let fence = Task { try await recipe.acquire("s") { _ in } }
         try await cluster.call("GET").reply(state(holders: "dead", index: 5))
         let probe = try await cluster.call("txn")
         #expect(probe.body.contains("l/dead") && !probe.body.contains(".lock"))

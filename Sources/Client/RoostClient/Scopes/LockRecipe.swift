@@ -13,8 +13,9 @@ package protocol LockRecipe: Sendable {
     func heldKey(of session: String) -> String
 
     /// Waits until the session is a holder. It may be called again after any failure.
+    /// - Parameter onWait: gets the server's reason, if that has refused a free lock and said why.
     /// - Returns: the fencing number, which is an index of the log.
-    func acquire(_ session: String, onWait: () -> Void) async throws -> UInt64
+    func acquire(_ session: String, onWait: (_ reason: String?) -> Void) async throws -> UInt64
 
     /// Waits for a change after `index`, which it advances.
     /// - Returns: why the session is no longer a holder; nil if it is one.

@@ -1,5 +1,6 @@
 import Logging
 import ServiceLifecycle
+import Synchronization
 
 extension Roost {
     /// A held lock, place of a semaphore, or leadership.
@@ -113,6 +114,12 @@ extension Roost {
 /// Waits for a lock, through outages and with as many sessions as that takes.
 private struct Contender: Sendable {
     typealias Holding = (session: OpenSession, lock: Roost.Lock)
+    typealias Waiting = @Sendable (_ reason: String?) -> Void
+
+    /// What the server has said about the last refusal.
+    private final class Refusal: Sendable {
+        let reason = Mutex<String?>(nil)
+    }
 
     private let lock: LockName
     private let recipe: any LockRecipe
@@ -167,11 +174,16 @@ private struct Contender: Sendable {
                 timing.schedule(lookEnd) { firstLook.fire() },
             ]
         }
+        let refusal = Refusal()
+        let onWait: Waiting = { reason in
+            refusal.reason.withLock { $0 = reason }
+            queues.foundTaken(lock)
+        }
         do {
             return try await expiry.cancelling(isolation: nil) {
                 await ticket.turn.wait()
                 while true {
-                    if let held = try await attempt(onWait: { queues.foundTaken(lock) }) {
+                    if let held = try await attempt(onWait: onWait) {
                         queues.entered(lock)
                         return held
                     }
@@ -189,12 +201,13 @@ private struct Contender: Sendable {
             guard ticket.foundTaken.hasFired || ticket.sawEntry.hasFired else {
                 throw RoostError(.unavailable, "cannot take lock '\(name)': no server responded")
             }
-            throw RoostError(.timedOut, "timed out waiting for lock '\(name)'")
+            let reason = refusal.reason.withLock { $0 }.map { ": \($0)" } ?? ""
+            throw RoostError(.timedOut, "timed out waiting for lock '\(name)'\(reason)")
         }
     }
 
     /// Acquires the lock, also if crashed holders have left its key behind with another limit.
-    private func take(with session: String, onWait: Timing.Action) async throws -> UInt64 {
+    private func take(with session: String, onWait: Waiting) async throws -> UInt64 {
         while true {
             do {
                 return try await recipe.acquire(session, onWait: onWait)
@@ -209,7 +222,7 @@ private struct Contender: Sendable {
                 case .inUse: throw error
                 case .gone: continue
                 case .delayed:
-                    onWait()
+                    onWait(nil)
                     try await servers.timing.sleep(for: ClientLimits.lockDelayPause)
                 }
             }
@@ -217,7 +230,7 @@ private struct Contender: Sendable {
     }
 
     /// Waits for the lock with one session. Returns nil if the session is lost first.
-    private func attempt(onWait: @escaping Timing.Action) async throws -> Holding? {
+    private func attempt(onWait: @escaping Waiting) async throws -> Holding? {
         let session = try await OpenSession(options, for: lock, at: servers)
         let lease = session.lease
         var failure: (any Error)?

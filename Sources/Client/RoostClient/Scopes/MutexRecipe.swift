@@ -17,11 +17,11 @@ struct MutexRecipe: LockRecipe {
 
     /// Returns the key's ModifyIndex while the session holds it, which lies between this
     /// acquisition and the next. LockIndex cannot fence: it restarts when the key is deleted.
-    func acquire(_ session: String, onWait: () -> Void) async throws -> UInt64 {
+    func acquire(_ session: String, onWait: (String?) -> Void) async throws -> UInt64 {
         let write = APIRequest.putKey(key, value: value, flags: Self.flags, acquire: session)
             .named("acquiring lock '\(key)'").repeatable
         var index: UInt64?
-        var wasRefused = false
+        var refusal: APIResponse?
         while true {
             let listing = try await sender.rows(KeyRecord.self, from: read, after: index)
             let record = listing.rows.first
@@ -32,12 +32,13 @@ struct MutexRecipe: LockRecipe {
             }
             if let record, record.session == session { return record.modifyIndex }
             index = record?.session == nil ? nil : listing.index
-            guard index != nil || wasRefused else {
-                wasRefused = try await timing.finish(write, by: sender).text != "true"
+            guard index != nil || refusal != nil else {
+                let response = try await timing.finish(write, by: sender)
+                if response.text != "true" { refusal = response }
                 continue
             }
-            wasRefused = false
-            onWait()
+            onWait(refusal?.reason)
+            refusal = nil
             // A lock that is free and yet was refused is probably in its lock-delay.
             if index == nil { try await timing.sleep(for: ClientLimits.lockDelayPause) }
         }

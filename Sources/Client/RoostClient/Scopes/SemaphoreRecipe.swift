@@ -50,15 +50,15 @@ struct SemaphoreRecipe: LockRecipe {
     /// The write that admits a holder also changes the holder's key, whose ModifyIndex is the
     /// fencing number. The index of `.lock` would not do, because the next holder may change it
     /// before it is read.
-    func acquire(_ session: String, onWait: () -> Void) async throws -> UInt64 {
+    func acquire(_ session: String, onWait: (String?) -> Void) async throws -> UInt64 {
         var index: UInt64?
         while true {
             var reading = try await read(after: index)
             index = nil
             if let fence = reading.fence(of: session) { return fence }
             guard reading.contenders[session] != nil else {
-                if try await enter(session) { continue }
-                onWait()
+                guard let refusal = try await enter(session) else { continue }
+                onWait(refusal.reason)
                 try await timing.sleep(for: ClientLimits.lockDelayPause)
                 continue
             }
@@ -70,7 +70,7 @@ struct SemaphoreRecipe: LockRecipe {
                 _ = try await transact([store(reading), hold(keyOf: session, by: session)])
                 continue
             }
-            onWait()
+            onWait(nil)
             if reading.dead.isEmpty {
                 index = reading.index
             } else {
@@ -177,10 +177,12 @@ struct SemaphoreRecipe: LockRecipe {
     }
 
     /// Only this session uses the key, so it is refused only in the minute after a restore.
-    private func enter(_ session: String) async throws -> Bool {
+    /// - Returns: the refusal; nil if the session is a contender now.
+    private func enter(_ session: String) async throws -> APIResponse? {
         let key = heldKey(of: session)
         let write = APIRequest.putKey(key, value: nil, flags: Self.flags, acquire: session)
-        return try await sender.decoded(Bool.self, from: write.repeatable)
+        let response = try await sender.response(to: write.repeatable)
+        return try response.decode(Bool.self, for: write) ? nil : response
     }
 
     /// Whether a dead holder's lock-delay has passed. This tries to acquire the holder's key, which

@@ -9,6 +9,8 @@ package struct APIResponse: Sendable {
     package var body: Data
     /// The header X-Consul-Index, or 0 if it is missing.
     package var index: UInt64
+    /// The header X-Roost-Reason, which says why a free lock was refused.
+    package var reason: String?
     /// The pool's server that responded.
     var server = 0
     /// A time before the server received the request.
@@ -29,6 +31,7 @@ package struct APIResponse: Sendable {
             body: Data(try await response.body.collect(upTo: bytesMax).readableBytesView),
             index: response.headers.first(name: "X-Consul-Index").flatMap { UInt64($0) } ?? 0
         )
+        reason = response.headers.first(name: "X-Roost-Reason")
     }
 
     package var text: String {

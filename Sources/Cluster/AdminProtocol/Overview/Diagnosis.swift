@@ -24,9 +24,29 @@ struct Diagnosis {
 
     /// What an operator should know, although the cluster is well.
     var notices: [Finding] {
-        heldClients + cluster.members.compactMap(slowDisk(of:)).filter { $0.severity == .info }
-            + LinkDiagnosis(cluster).notices + cluster.members.compactMap(longWork(of:))
-            + heldExpiries
+        let slowDisks = cluster.members.compactMap(slowDisk(of:)).filter { $0.severity == .info }
+        return delayedLocks + heldClients + slowDisks + LinkDiagnosis(cluster).notices
+            + cluster.members.compactMap(longWork(of:)) + heldExpiries
+    }
+
+    /// The leader's clocks decide when the minute after a restore ends.
+    private var delayedLocks: [Finding] {
+        guard let report = cluster.members.first(where: { $0.name == cluster.leader })?.report
+        else { return [] }
+        let (keys, znodes) = (report.keyDelaySeconds, report.znodeDelaySeconds)
+        let kinds = [(keys, "lock on a key"), (znodes, "ephemeral znode")].filter { $0.0 > 0 }
+        if kinds.isEmpty { return [] }
+        let refused = kinds.map(\.1).joined(separator: " or ")
+        return [
+            Finding(
+                "locks-delayed",
+                .info,
+                text: "The cluster was restored, and grants no new \(refused) for another "
+                    + "\(max(keys, znodes)) s.",
+                advice: "Wait. This gives the holders of locks that the restored data lacks the "
+                    + "time to stop. All other requests are served."
+            )
+        ]
     }
 
     private var heldExpiries: [Finding] {

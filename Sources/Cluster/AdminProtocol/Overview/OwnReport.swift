@@ -76,6 +76,10 @@ package struct OwnReport: Equatable, Sendable {
     package var longWork = ""
     /// The busy servers for which this leader delays expiries. An empty name stands for agents.
     package var expiryHolders: [String] = []
+    /// For how much longer a restore keeps free keys from being locked, and ephemeral znodes from
+    /// being created.
+    package var keyDelaySeconds: UInt64 = 0
+    package var znodeDelaySeconds: UInt64 = 0
 
     package init() {}
 
@@ -121,6 +125,8 @@ package struct OwnReport: Equatable, Sendable {
         if case .array(let names)? = whole.value(of: "ExpiryHolders") {
             for case .string(let name) in names { expiryHolders.append(name.text) }
         }
+        keyDelaySeconds = whole.number("KeyDelaySeconds") ?? 0
+        znodeDelaySeconds = whole.number("ZnodeDelaySeconds") ?? 0
         wallMilliseconds = whole.number("Clock")
         if case .array(let rows)? = whole.value(of: "Limits") {
             fills = rows.compactMap(LimitFill.init(row:))
@@ -195,6 +201,8 @@ package struct OwnReport: Equatable, Sendable {
             json.name("ExpiryHolders")
             json.texts(expiryHolders.map { ByteString($0) })
         }
+        if keyDelaySeconds > 0 { json.member("KeyDelaySeconds", keyDelaySeconds) }
+        if znodeDelaySeconds > 0 { json.member("ZnodeDelaySeconds", znodeDelaySeconds) }
         json.name("HeldClients")
         json.texts(heldClients.map { ByteString($0) })
         json.name("Limits")

@@ -202,7 +202,8 @@ package struct ReplicaDriver: ~Copyable {
             isTakingOver: status.role == .leader && !consensus.hasAppliedTerm(status),
             currentAt: currentAt,
             renewalsConfirmedAt: consensus.renewals.confirmedAt,
-            awaitedVoterCount: consensus.awaitedVoterCount
+            awaitedVoterCount: consensus.awaitedVoterCount,
+            stampTime: consensus.stamps.time(now: now)
         )
         sharedStatus.record(found, contact: status, now: now, tickMilliseconds: tickMilliseconds)
         consensus.exchangeHealth(MemberHealth(sharedStatus.current), status: status, &effects)

@@ -275,7 +275,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
             respond(response)
         case .propose(let payloads, let kind):
             guard let slot else { return }
-            if case .transaction(let operations, _) = kind,
+            if case .transaction(let operations, _, _) = kind,
                 ResultReservation.postpones(action, of: operations, on: self)
             {
                 return

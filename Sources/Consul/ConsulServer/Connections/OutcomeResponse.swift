@@ -15,8 +15,8 @@ package enum OutcomeResponse {
         switch (consul, kind) {
         case (.failed(let error), _): return .text(status(error), ErrorTexts.text(error))
         case (.key(let isDone), _): return isDone ? .yes : .no
-        case (.transaction(let transaction), .transaction(let operations, let places)):
-            return TransactionHandler.respond(transaction, operations, places, readOnly: nil)
+        case (.transaction(let transaction), .transaction(let operations, let places, let delay)):
+            return TransactionHandler.respond(transaction, operations, places, readOnly: nil, delay: delay)
         case (.object(.refused(let refusal)), _): return ObjectWrite.response(to: refusal)
         case (.object(let outcome), .object(let respond)): return respond(outcome == .done)
         case (_, .sessionCreate(let id)):

@@ -63,6 +63,11 @@ enum KeyHandler {
                 prefixes: [request.suffixName],
                 on: loop
             )
+        case .write(let write) where write.verb == .lock:
+            .propose(
+                [encode(write, for: request)],
+                try RestoreDelay(locking: [request.suffixName], on: loop)?.responseKind ?? .keyWrite
+            )
         case .write(let write): .propose([encode(write, for: request)], .keyWrite)
         }
     }

@@ -111,14 +111,16 @@ enum TransactionHandler {
             let transaction = Transaction(
                 body.operations.map { inOwnDatacenter($0, on: loop).asCatalogWrite() }
             )
+            var (trees, locks) = ([ByteString](), [ByteString]())
+            for case .key(let operation) in body.operations {
+                if operation.verb == .deleteTree { trees.append(operation.key) }
+                if operation.verb == .lock { locks.append(operation.key) }
+            }
+            let delay = try RestoreDelay(locking: locks, on: loop)
             let proposal = HandlerAction.propose(
                 [transaction.encode(request.definitionHeader(loop))],
-                .transaction(operations: body.operations, places: body.places)
+                .transaction(operations: body.operations, places: body.places, delay)
             )
-            var trees: [ByteString] = []
-            for case .key(let operation) in body.operations where operation.verb == .deleteTree {
-                trees.append(operation.key)
-            }
             return try TreeDeletion.guarding(proposal, prefixes: trees, on: loop)
         }
         if let wait = request.wait(for: options.consistency, on: loop) { return wait }
@@ -166,15 +168,19 @@ enum TransactionHandler {
         _ outcome: TransactionOutcome,
         _ operations: [TransactionOperation],
         _ places: [Int],
-        readOnly: ReadOnlyNote?
+        readOnly: ReadOnlyNote?,
+        delay: RestoreDelay? = nil
     ) -> Response {
         guard outcome.failures.isEmpty else {
             let errors = outcome.failures.map { failure in
                 let isKnown = operations.indices.contains(failure.operation)
-                let text = ErrorTexts.text(
+                var text = ErrorTexts.text(
                     failure.error,
                     of: isKnown ? operations[failure.operation] : nil
                 )
+                if let delay, case .transaction(.lockDelayed) = failure.error {
+                    text += ": \(delay.reason)"
+                }
                 return (isKnown ? places[failure.operation] : failure.operation, text)
             }
             return rolledBack(errors, readOnly: readOnly)

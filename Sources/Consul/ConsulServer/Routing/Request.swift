@@ -176,7 +176,7 @@ package enum ResponseKind {
     indirect case agentChange(again: Request)
     /// Respond with `{"ID": ...}`.
     case sessionCreate(id: ByteString)
-    case transaction(operations: [TransactionOperation], places: [Int])
+    case transaction(operations: [TransactionOperation], places: [Int], RestoreDelay?)
     /// Respond with the token, and repeat its secret as "ID".
     case bootstrapToken
     /// Send no response yet, but pass the outcome of the one command to the step of `Request.then`.

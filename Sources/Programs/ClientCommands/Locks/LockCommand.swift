@@ -123,6 +123,7 @@ struct LockCommand: AsyncParsableCommand {
 
     private func report(_ step: LockRun.Step) {
         switch step {
+        case .delayed(let reason): Terminal.printError("lock '\(name)' is delayed: \(reason)")
         case .lost(let reason):
             Terminal.printError("lost lock '\(name)': \(reason); stopping the command")
         case .notReleased(let what, let error): Terminal.printError("\(what): \(error)")

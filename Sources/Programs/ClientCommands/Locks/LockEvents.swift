@@ -6,8 +6,8 @@ final class LockEvents {
     enum Event: Sendable {
         case acquired(fence: UInt64)
         case notAcquired(any Error)
-        /// Another session has the lock.
-        case waiting
+        /// Another session has the lock, or the server has refused it for this reason.
+        case waiting(reason: String?)
         case timedOut
         /// The session was renewed, and lasts at least until this time.
         case renewed(until: ContinuousClock.Instant)

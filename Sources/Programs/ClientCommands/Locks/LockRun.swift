@@ -6,6 +6,8 @@ import Settings
 /// Waits for a lock, runs a command while it is held, and releases it.
 package struct LockRun {
     package enum Step {
+        /// The server refuses the lock for a while, although it is free. This is reported once.
+        case delayed(reason: String)
         case starting
         /// The lock was lost, and the command is being stopped.
         case lost(String)
@@ -127,7 +129,7 @@ package struct LockRun {
         let acquiring = Task { [recipe] in
             do {
                 let fence = try await recipe.acquire(lease.id) {
-                    events.yield(.waiting)
+                    events.yield(.waiting(reason: $0))
                 }
                 events.yield(.acquired(fence: fence))
             } catch { events.yield(.notAcquired(error)) }
@@ -152,7 +154,7 @@ package struct LockRun {
             events.yield(.timedOut)
         }
         defer { timer.cancel() }
-        var (hasTried, isLate) = (false, false)
+        var (hasTried, isLate, isExplained) = (false, false, false)
         var expiry = lease.expiry
         while !hasTried || !isLate {
             switch await signals.next() {
@@ -160,6 +162,9 @@ package struct LockRun {
             case .acquired: return .missed(.failed("lost the lock session: \(Self.lateReason)"))
             case .renewed(let time): expiry = time
             case .notAcquired(let error): throw error
+            case .waiting(let reason?) where !isExplained:
+                (hasTried, isExplained) = (true, true)
+                report(.delayed(reason: reason))
             case .waiting: hasTried = true
             case .timedOut: isLate = true
             case .lost(let reason): return .missed(.failed("lost the lock session: \(reason)"))

@@ -171,7 +171,9 @@ enum ConsulKeys {
             case "release": ("Lock released on", "Error! Did not release lock")
             default: ("Data written to", "\(context): \(reason)")
             }
-        guard response.text != "false" else { throw ConsulFailure(failure) }
+        guard response.text != "false" else {
+            throw ConsulFailure(failure + (response.reason.map { ": \($0)" } ?? ""))
+        }
         guard response.text == "true" else {
             throw ConsulFailure("\(context): unexpected response; is this Consul's HTTP API?")
         }

@@ -81,6 +81,7 @@ enum ConsulLock {
     private static func report(_ step: LockRun.Step, isVerbose: Bool) {
         func tell(_ text: String) { if isVerbose { ConsulOutput.line(text) } }
         switch step {
+        case .delayed(let reason): ConsulOutput.error("Lock is delayed: \(reason)")
         case .starting: tell("Starting handler")
         case .signalled: tell("Shutdown triggered, killing child")
         case .lost: tell("Lock lost, killing child")

@@ -104,7 +104,10 @@ private struct MetricsSource: Sendable {
         do {
             try replica.begin()
             defer { replica.end() }
-            return try replica.read { view throws(StateError) in try StateMetrics(view) }
+            let delay = try replica.firstDelayRemainder()
+            return try replica.read { view throws(StateError) in
+                try StateMetrics(view, firstDelay: delay)
+            }
         } catch {
             logger.error("failed to read the state", metadata: ["error": "\(error)"])
             return nil

@@ -14,7 +14,13 @@ internal import LogCommands
 /// "memberDelay"    nothing until that entry; then its steady time, for keys, and its date, for
 ///                  znodes: Int64 each, the lowest for a kind that was not restored
 /// ```
-enum FirstDelay {
+public enum FirstDelay {
+    /// How many seconds remain for each kind of lock, rounded up; 0 if it is not delayed.
+    public struct Remainder: Equatable, Sendable {
+        public fileprivate(set) var keySeconds: UInt64 = 0
+        public fileprivate(set) var znodeSeconds: UInt64 = 0
+    }
+
     static let key = Array("memberDelay".utf8)
 
     /// Entries that create znodes have only the wall clock's time.
@@ -53,6 +59,29 @@ extension StateView {
             let start = Int64(bitPattern: row[word: 0])
             return start == .min ? nil : start
         }
+    }
+
+    /// What remains of the delay for an entry with these times. A delay that is only planned has
+    /// all its time left.
+    /// - Parameter steadyMilliseconds: it may be a little old, and so precede the delay's start.
+    public func firstDelayRemainder(steadyMilliseconds: Int64, wallMilliseconds: Int64)
+        throws(StateError) -> FirstDelay.Remainder
+    {
+        let (key, length) = (FirstDelay.key, LockDelay.millisecondsMax)
+        var remainder = FirstDelay.Remainder()
+        guard let row = try get(key.rawSpan, in: tables.meta) else { return remainder }
+        var (ofKeys, ofZnodes) = (Int64(0), Int64(0))
+        if row.byteCount == 16 {
+            let (steady, wall) = (Int64(bitPattern: row[word: 0]), Int64(bitPattern: row[word: 8]))
+            ofKeys = steady == .min ? length : max(steadyMilliseconds, steady) &- steady
+            ofZnodes = wall == .min ? length : wallMilliseconds &- wall
+        }
+        func seconds(after passed: Int64) -> UInt64 {
+            passed.magnitude < length.magnitude ? UInt64(length - passed + 999) / 1_000 : 0
+        }
+        remainder.keySeconds = seconds(after: ofKeys)
+        remainder.znodeSeconds = seconds(after: ofZnodes)
+        return remainder
     }
 }
 

@@ -1,5 +1,6 @@
 import Clocks
 import LogCommands
+import Logging
 import MetricTypes
 import Replica
 import StateMachine
@@ -65,7 +66,21 @@ extension ZooKeeperConnection {
         case .attachSession(let timeout): attachSession(timeoutMilliseconds: timeout)
         case .refuseSession: refuseSession()
         case .closeWhenSent(let reason): closeWhenSent(reason)
+        case .logRestoreDelay: logRestoreDelay()
         case .drop: drop(.failed)
         }
+    }
+
+    private func logRestoreDelay() {
+        guard let omitted = loop.delayLines.admit(now: loop.now.millisecondsSinceBoot) else {
+            return
+        }
+        loop.logger.warning(
+            "refused an ephemeral znode with ConnectionLoss, because the cluster was just restored",
+            metadata: [
+                "advice": "wait; the minute after a restore lets the holders of lost locks stop",
+                "omitted": "\(omitted)",
+            ]
+        )
     }
 }

@@ -11,6 +11,8 @@ enum ResponseAction {
     case attachSession(timeoutMilliseconds: Int32)
     case refuseSession
     case closeWhenSent(CloseReason?)
+    /// The response is written, but cannot say why an ephemeral znode is refused after a restore.
+    case logRestoreDelay
     /// The outcome does not fit the request.
     case drop
 }
@@ -27,6 +29,7 @@ extension ReplyBuffer {
         case .failed(let error):
             if request.opcode == .createSession { return .refuseSession }
             plain(ReplyHeader(xid: request.xid, zxid: zxid, error: ErrorCode(error).rawValue))
+            if error == .connectionLoss { return .logRestoreDelay }
         case .created(let path, _) where request.opcode.returnsPathOnly, .existed(let path):
             self.path(header, path.bytes.rawSpan)
         case .created(let path, let stat): pathAndStat(header, path.bytes.rawSpan, stat)
@@ -86,7 +89,8 @@ extension ReplyBuffer {
         }
         multiHeader(.end)
         end(mark)
-        return .none
+        let isDelayed = hasFailed && results.contains { $0.error == .connectionLoss }
+        return isDelayed ? .logRestoreDelay : .none
     }
 
     private mutating func step(_ opcode: Opcode, _ result: ZnodeOutcome) {
