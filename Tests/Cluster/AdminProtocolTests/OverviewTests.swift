@@ -36,6 +36,16 @@ import Testing
         #expect(cluster().failureTolerance == 1)
     }
 
+    @Test func `the minute after a restore is a notice, by the leader's clock`() {
+        var (overview, report) = (cluster(seenBy: "n1"), OwnReport())
+        report.znodeDelaySeconds = 42
+        overview.members[1].report = OwnReport(json: report.json)
+        #expect(Diagnosis(overview).notices == [])
+        overview.members[0].report = OwnReport(json: report.json)
+        let text = "The cluster was restored, and grants no new ephemeral znode for another 42 s."
+        #expect(Diagnosis(overview).notices.map(\.text) == [text] && overview.findings == [])
+    }
+
     @Test func `a clock that differs is named, and a slow response is not taken for one`() {
         func problems(_ clocks: [UInt64]) -> [String] {
             var (overview, report) = (cluster(), OwnReport())

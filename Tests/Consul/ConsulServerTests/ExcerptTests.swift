@@ -164,6 +164,6 @@ import ZooKeeperProtocol
         try rewind("znode=/n", to: body, expecting: status)
         guard status == 200 else { return }
         let now = try node.ask("GET", "znode?path=/n").column("Permissions", of: "ACL")
-        #expect(now == [granted.contains(.admin) ? "cdrwa" : letters])
+        #expect(now == [letters])
     }
 }

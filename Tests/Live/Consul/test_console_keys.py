@@ -245,6 +245,7 @@ def test_an_access_list_is_edited_after_a_warning_and_undone(server, zookeeper, 
     expect(page.locator(".history .diff > *")).to_have_text(["-world:anyone all", f"+digest:{own.id.id} all"])
     assert reader.findings() == []
     begin(reader, "Undo", "+world:anyone all")
+    reader.sees("These gain access:")
     finish(reader, "Undo", "reverted 1 znode")
     assert zookeeper.get_acls("/garden")[0] == [make_acl("world", "anyone", all=True)]
 

@@ -320,8 +320,24 @@ def test_the_commands_show_and_restore_kinds_lists_and_counters(server, kazoo): 
     assert f"roost undo {mistake}" in roost(server, "history", "/a", "--znode", "--restore", mistake).stderr
     assert "only the value" in roost(server, "history", "/a", "--znode", "--restore", version).stderr
     assert (client.get("/a")[0], client.get_acls("/a")[0]) == (b"settings", closed)
-    assert "  acl: world:anyone:r -> world:anyone:cdrwa\n" in printed(server, "undo", hex(mistake), "--yes")
+    shown = printed(server, "undo", hex(mistake), "--yes")
+    assert "  acl: world:anyone:r -> world:anyone:cdrwa\naccess  world:anyone gains cdwa on /a\n" in shown
     assert client.get_acls("/a")[0] == OPEN_ACL_UNSAFE
+
+
+@pytest.mark.parametrize("has_gap", [False, True])
+def test_a_restored_version_is_not_shown_to_new_readers(server, kazoo, tmp_path, has_gap):  # noqa: F811
+    client = kazoo(server, "owner:secret")
+    closed = [make_digest_acl("owner", "secret", all=True)]
+    version = client.create("/a", b"secret", acl=closed, include_data=True)[1].mzxid
+    client.set("/a", b"")
+    client.set_acls("/a", OPEN_ACL_UNSAFE)
+    if has_gap:
+        printed(server, "snapshot", "save", tmp_path / "file")
+        printed(server, "snapshot", "restore", tmp_path / "file", "--yes")
+    result = roost(server, "history", "/a", "--znode", "--restore", version)
+    assert result.returncode == 1 and "could not read it then" in result.stderr
+    assert kazoo(server).get("/a")[0] == b""
 
 
 def test_a_restore_that_cannot_rewind_writes_into_no_container(server, kazoo, tmp_path):  # noqa: F811

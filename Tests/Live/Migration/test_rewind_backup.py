@@ -7,6 +7,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 
 import pytest
+from kazoo.security import make_acl, make_digest_acl
 from harness.common.agent_rights import DENYING, ROOT, agent_of, server, start_server  # noqa: F401
 from harness.common.browsing import call, kazoo  # noqa: F401
 from harness.common.command_line import answered
@@ -41,6 +42,30 @@ def test_a_folder_and_a_subtree_return_from_a_directory_without_history(tmp_path
         printed(process, "rewind", *selection, "--from", backups, "--to", index, "--yes")
     assert keys(process, "") == {"app/a": ("old", 7), "other": ("new", 0)}
     assert client.get(job)[0] == b"1" and client.create("/q/job-", sequence=True) > job
+
+
+def test_a_backup_undoes_no_narrowing_and_a_changed_password_needs_a_choice(server, kazoo, tmp_path) -> None:  # noqa: F811
+    client, file = kazoo(server, "owner:old"), tmp_path / "old.snap"
+    client.add_auth("digest", "owner:new")
+    old, new = ([make_digest_acl("owner", password, all=True)] for password in ("old", "new"))
+    narrow = [make_acl("world", "anyone", read=True)]
+    client.create("/app/narrowed", b"v", makepath=True)
+    client.create("/app/secret", b"saved", acl=old)
+    printed(server, "snapshot", "save", file)
+    client.set_acls("/app/narrowed", narrow)
+    client.set_acls("/app/secret", new)
+    client.set("/app/secret", b"later")
+
+    words = ("rewind", "--znode", "/app", "--from", file, "--yes")
+    refused = roost(server, *words)
+    assert refused.returncode == 1 and "'/app/secret'" in refused.stderr and "--lists present" in refused.stderr
+    assert client.get("/app/secret")[0] == b"later"
+    assert roost(server, *words, "--lists", "both").returncode == 64
+    assert "list kept  /app/narrowed" in printed(server, *words, "--lists", "present")
+    assert (client.get("/app/secret")[0], client.get_acls("/app/secret")[0]) == (b"saved", new)
+    assert "digest:owner:x gains cdrwa on /app/secret" in printed(server, *words, "--lists", "snapshot")
+    assert [client.get_acls(path)[0] for path in ("/app/narrowed", "/app/secret")] == [narrow, old]
+    assert "nothing to change" in printed(server, *words)
 
 
 def test_a_restore_warns_if_the_backup_ends_before_its_time(tmp_path, request) -> None:

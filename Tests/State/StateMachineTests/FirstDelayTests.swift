@@ -49,7 +49,12 @@ extension SurvivorTests {
     private func grants(_ name: String) throws -> [Bool] {
         let created = try live.create("/\(name)", flags: 1, session: Self.first)
         let isLocked = try live.key(.lock, name, session: "a") == .key(true)
-        return [isLocked, created != .failed(.connectionLoss)]
+        let granted = [isLocked, created != .failed(.connectionLoss)]
+        let left = try live.read { [time = live.time] in
+            try $0.firstDelayRemainder(steadyMilliseconds: time, wallMilliseconds: time)
+        }
+        #expect([left.keySeconds == 0, left.znodeSeconds == 0] == granted, "as front ends say")
+        return granted
     }
 
     @Test func `a restored cluster grants no lock in its first minute`() throws {

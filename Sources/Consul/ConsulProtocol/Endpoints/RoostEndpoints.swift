@@ -26,7 +26,7 @@ package enum RoostEndpoint: CaseIterable, Sendable {
             audit: .path, caching: .never, body: .excerpt, flags: .refusesFilter,
             parameters: [
                 .put: "key prefix znode service exact to missing cas overwrite values limit",
-                .post: "prefix znode dry-run missing cas overwrite values limit"])
+                .post: "prefix znode dry-run missing cas overwrite lists values limit"])
         case .deletion: Row("/v1/roost/deletion", methods: [.get, .put], about: .keys,
             rate: .named(read: "History.List", write: "History.Undo"), agents: .passed,
             audit: .path, caching: .never, body: .unused, flags: .refusesFilter,

@@ -16,7 +16,13 @@ package enum OutcomeResponse {
         case (.failed(let error), _): return .text(status(error), ErrorTexts.text(error))
         case (.key(let isDone), _): return isDone ? .yes : .no
         case (.transaction(let transaction), .transaction(let operations, let places, let delay)):
-            return TransactionHandler.respond(transaction, operations, places, readOnly: nil, delay: delay)
+            return TransactionHandler.respond(
+                transaction,
+                operations,
+                places,
+                readOnly: nil,
+                delay: delay
+            )
         case (.object(.refused(let refusal)), _): return ObjectWrite.response(to: refusal)
         case (.object(let outcome), .object(let respond)): return respond(outcome == .done)
         case (_, .sessionCreate(let id)):

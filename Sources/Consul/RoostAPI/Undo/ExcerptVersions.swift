@@ -210,7 +210,7 @@ struct ExcerptVersions {
     static func requireWritable(_ plan: ReversalPlan, limits: ConsulLimits, policy: WritePolicy)
         throws(Response)
     {
-        for step in plan.steps + plan.deletedParents where step.action != .delete {
+        for step in plan.steps where step.action != .delete {
             guard let fault = fault(of: step, by: plan.versions.user, limits, policy) else {
                 continue
             }

@@ -30,6 +30,8 @@ struct PastVersion {
     var sequence: Int32 = 0
     /// A znode's past access list; nil while it is not known.
     var accessList: [ACLEntry]?
+    /// The list with which the znode was deleted, if that may be another.
+    var lastList: [ACLEntry]?
     /// The index of the last deletion of a child, which may have made this znode deletable.
     var childDeletedAt: UInt64 = 0
     /// The CreateIndex or czxid, if the version comes from a backup.
@@ -259,7 +261,9 @@ struct PastVersions {
         }
         past.deletedAt = past.deletedAt ?? change.index
         if kind == .znode, case .znode(let deleted) = try change.decoded().subject {
+            heldBytes -= past.byteCount
             past.note(deleted)
+            try hold(bytes: past.byteCount)
         }
         byName[name] = past
     }
@@ -386,7 +390,8 @@ struct PastVersions {
 
 extension PastVersion {
     fileprivate var byteCount: Int {
-        (accessList ?? []).reduce(content?.value?.count ?? 0) { $0 + $1.identity.id.bytes.count }
+        let entries = (accessList ?? []) + (lastList ?? [])
+        return entries.reduce(content?.value?.count ?? 0) { $0 + $1.identity.id.bytes.count }
     }
 
     fileprivate var lacksContent: Bool { index != nil && content == nil && !isOfSession }
@@ -408,6 +413,7 @@ extension PastVersion {
     fileprivate mutating func note(_ deleted: ZnodeVersion) {
         let stat = deleted.stat
         owner = owner ?? stat.ephemeralOwner
+        if deleted.accessList != accessList { lastList = deleted.accessList }
         version = max(version, stat.mzxid == index ? stat.version : stat.version &+ 1)
         sequence = max(sequence, stat.nextSequence)
     }

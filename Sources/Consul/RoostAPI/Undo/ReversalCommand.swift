@@ -107,7 +107,11 @@ private struct ZnodeSteps {
         if step.action == .delete, let stamp { return .reversal(.retract(path: step.name, stamp)) }
         var tolerance: ReversalOperation.Tolerance = plan.request.isOnlyMissing ? .occupant : []
         if step.past.deletedAt != nil {
-            tolerance.formUnion([.absence, step.hasReusableNumber ? .occupant : .placeholder])
+            if step.hasReusableNumber { tolerance.insert(.occupant) }
+            // A backup's list was compared with those that the plan saw. A znode that has come or
+            // gone since may have had a narrower one.
+            if !plan.request.hasExcerpt || stamp == nil { tolerance.insert(.absence) }
+            if !plan.request.hasExcerpt, !step.hasReusableNumber { tolerance.insert(.placeholder) }
         } else if step.aspects == .list, let stamp, let list = step.past.accessList {
             return .reversal(.restoreList(path: step.name, acl: list, of: stamp))
         }

@@ -65,6 +65,8 @@ struct ReversalPlan {
     /// The steps, sorted by name, so parents come before their children.
     private(set) var steps: [Step] = []
     private(set) var skips: [Skip] = []
+    /// The znodes that keep a later access list, rather than get the backup's.
+    private(set) var keptLists: [ByteString] = []
     private var conflicts: [ByteString] = []
     /// The paths above the znodes that had been deleted at the time of the preview.
     private var neededParents: Set<ByteString> = []
@@ -104,6 +106,7 @@ struct ReversalPlan {
             throw Response.refusal(409, message, names: conflicts, missingHelps: helps)
         }
         guard kind == .znode else { return }
+        if request.hasExcerpt { try settleBackupLists(in: view) }
         try keepUnwritableLists(in: view)
         try requireOldLists()
         try keepOccupiedParents()
@@ -264,9 +267,10 @@ struct ReversalPlan {
     // MARK: The tree of znodes
 
     /// The deleted parents that clients have created again, and that the plan leaves alone. The
-    /// entry restores them only if they are gone again when it is applied.
+    /// entry restores them only if they are gone again when it is applied. From a backup it does
+    /// not, since their lists may have been narrowed by then.
     var deletedParents: [Step] {
-        guard kind == .znode else { return [] }
+        guard kind == .znode, !request.hasExcerpt else { return [] }
         let returning = steps.filter { $0.past.deletedAt != nil }.map(\.name)
         return ZnodePaths.ancestors(of: returning).subtracting(steps.map(\.name)).sorted()
             .compactMap {
@@ -274,6 +278,17 @@ struct ReversalPlan {
                 else { return nil }
                 return Step(name: $0, past: past, present: nil)
             }
+    }
+
+    private mutating func settleBackupLists(in view: borrowing StateView) throws {
+        var lists = try BackupLists(
+            choice: request.listChoice,
+            backupIndex: versions.target,
+            in: view
+        )
+        for place in steps.indices { try lists.settle(&steps[place], in: view) }
+        try lists.requireChoice()
+        keptLists = lists.kept
     }
 
     /// Keeps a current access list if the client lacks ADMIN. The rest is still restored, unless

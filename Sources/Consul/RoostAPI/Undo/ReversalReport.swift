@@ -19,6 +19,8 @@ struct ReversalReport: Sendable {
     private var skipCount: Int
     private var skips: [ReversalPlan.Skip]
     private let writers: [[UInt8]]
+    private let keptLists: [ByteString]
+    private var gains = AccessGains()
 
     /// - Parameter writers: the JSON objects of `LiveWriters`.
     init(
@@ -27,13 +29,14 @@ struct ReversalReport: Sendable {
         limits: ConsulLimits,
         in view: borrowing StateView
     ) throws {
-        self.writers = writers
+        (self.writers, keptLists) = (writers, plan.keptLists)
         (kind, target, request) = (plan.kind, plan.versions.target, plan.request)
         (skipCount, skips) = (plan.skips.count, Array(plan.skips.prefix(request.itemsMax)))
         excerptBytesMax = limits.excerptBytesMax
         var bytes = 0
         for step in plan.steps {
             counts[step.action, default: 0] += 1
+            try gains.add(step, in: view)
             if step.note != nil { expiring.insert(step.name) }
             guard items.count < request.itemsMax, bytes < limits.historyPageBytesMax else {
                 continue
@@ -113,6 +116,12 @@ struct ReversalReport: Sendable {
                 json.endObject()
             }
             json.endArray()
+            if !keptLists.isEmpty {
+                json.member("KeptListCount", keptLists.count)
+                json.name("KeptLists")
+                json.texts(Array(keptLists.prefix(request.itemsMax)))
+            }
+            gains.write(to: &json)
             if !writers.isEmpty {
                 json.name("Writers")
                 json.array(of: writers) { $0.raw($1) }

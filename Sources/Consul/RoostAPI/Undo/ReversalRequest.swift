@@ -36,6 +36,8 @@ struct ReversalRequest: Sendable {
     /// `?overwrite`: writes after the preview are taken back too. What has been added since, and
     /// sequential znodes that were deleted since, are still left alone.
     let overwrites: Bool
+    /// `?lists=`: which access list counts where neither the backup's nor the present is narrower.
+    let listChoice: ListChoice?
     let itemsMax: Int
     let showsValues: Bool
 
@@ -99,6 +101,10 @@ struct ReversalRequest: Sendable {
         isOnlyMissing = parameters.has("missing")
         previewIndex = try Self.previewIndex(in: parameters)
         overwrites = parameters.has("overwrite")
+        listChoice = ListChoice(rawValue: parameters.first("lists"))
+        guard listChoice != nil || !parameters.has("lists") else {
+            throw Response.text(400, "invalid ?lists=: must be present or snapshot")
+        }
         itemsMax = try ChangeSelection.itemsMax(in: parameters, limits: limits)
         showsValues = try parameters.switchValue("values") ?? true
     }
@@ -126,7 +132,8 @@ extension RequestAudit {
         {
             details[name] = "true"
         }
-        for name in ["entry", "key", "prefix", "znode", "to"] where request.parameters.has(name) {
+        for name in ["entry", "key", "prefix", "znode", "to", "lists"]
+        where request.parameters.has(name) {
             details[name] = request.parameters.first(name)
         }
     }

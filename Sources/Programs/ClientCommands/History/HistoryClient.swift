@@ -12,6 +12,8 @@ struct Version: Encodable {
     /// The index of the change that replaced this version, if the version is known only from that
     /// change.
     var replacedAt: UInt64?
+    /// The znode's stat while it had this version's access list; nil if that is not known.
+    var stat: ZnodeStat?
 
     enum CodingKeys: String, CodingKey {
         case index = "Index"
@@ -26,6 +28,7 @@ extension Version {
     init(_ change: ChangeRecord) {
         self.init(index: change.index, value: change.value, flags: change.flags)
         isAbsent = change.action == "delete"
+        stat = change.stat
     }
 
     /// The version that the change replaced, if the change carries it.
@@ -35,6 +38,7 @@ extension Version {
         else { return nil }
         self.init(index: index, value: previous.value, flags: previous.flags)
         replacedAt = change.index
+        if change.acl == nil { stat = change.stat }
     }
 }
 

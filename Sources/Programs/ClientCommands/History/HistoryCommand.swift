@@ -17,8 +17,8 @@ struct HistoryCommand: ClientCommand {
             To see the accessors of other tokens, it also needs acl = "read".
 
             --restore writes an old value again, without asking. It leaves a key's lock and a \
-            znode's access list as they are. To reverse a whole change, such as the deletion of \
-            a folder, use roost undo.
+            znode's access list as they are, and refuses if that list may show the value to new \
+            readers. To reverse a whole change, such as the deletion of a folder, use roost undo.
 
             Exit code 1: no such version, or condition not met.
 

@@ -1,9 +1,12 @@
+import Bytes
 import Foundation
+import LogCommands
 import RoostClient
 
 /// Carries out `roost history --restore`, which rewinds one key or znode without asking. Unlike a
 /// rewind, it also works on a locked key, on an ephemeral znode and across a gap in the history,
 /// and it keeps the current access list. In those cases it writes only the value, and says so.
+/// It never shows a znode's old value to somebody whom the list of that time refused.
 struct VersionRestore {
     private let version: Version
     private let subject: Subject
@@ -37,7 +40,7 @@ struct VersionRestore {
         if item.currentZnodeKind == "persistent" {
             return try await writeValue(because: "it stays persistent, which it was not then")
         }
-        guard item.currentACL == nil else {
+        if let present = item.currentACL {
             let advice =
                 "roost rewind \(subject.arguments) --to \(moment) brings it back, and rewinds all "
                 + "below it too; add --dry-run first"
@@ -47,7 +50,12 @@ struct VersionRestore {
                     "\(subject) not restored: it had another kind and access list then; \(advice)"
                 )
             }
-            return try await writeValue(because: "it had another access list then; \(advice)")
+            return try await writeValue(
+                because: "it had another access list then; \(advice)",
+                hasNoNewReaders: Self.readers(present).grantsNothing(
+                    beyond: Self.readers(item.acl ?? [])
+                )
+            )
         }
         // Check --cas after the preview: any write after the preview makes the rewind fail anyway.
         if let cas, try await modifyIndex() != cas { throw changed(from: cas) }
@@ -65,7 +73,7 @@ struct VersionRestore {
         return .conditionNotMet("\(subject) not restored: \(reason); look at its history again")
     }
 
-    private func currentKey() async throws -> KeyRecord? {
+    private func currentKey() async throws -> RoostClient.KeyRecord? {
         let get = KeyOperation(verb: "get", key: subject.name)
         return try await client.transact([get], what: what)?.first
     }
@@ -92,9 +100,33 @@ struct VersionRestore {
     }
 
     /// - Parameter reason: why a rewind was not possible; nil if there was nothing to rewind.
-    private func writeValue(because reason: String?) async throws {
+    /// - Parameter hasNoNewReaders: whether the znode's lists were compared, with that result.
+    private func writeValue(because reason: String?, hasNoNewReaders: Bool = false) async throws {
+        if subject.isZnode, !hasNoNewReaders { try await requireSameList(because: reason) }
         if subject.isZnode { try await writeData(because: reason) } else { try await writeKey() }
         if let reason { Terminal.printError("only the value was written: \(reason)") }
+    }
+
+    private static func readers(_ list: [ZnodeAccess]) -> [ACLEntry] {
+        list.map {
+            ACLEntry(
+                permissions: $0.permissions.contains("r") ? .read : [],
+                identity: Identity(scheme: ByteString($0.scheme), id: ByteString($0.id))
+            )
+        }
+    }
+
+    /// Throws if the value could become readable under another access list than it had.
+    private func requireSameList(because reason: String?) async throws {
+        guard !version.bytes.isEmpty, let znode = try await currentZnode() else { return }
+        let (then, now) = (version.stat, znode.stat)
+        if then?.createIndex == now.createIndex, then?.aclVersion == now.aclVersion { return }
+        if Data(base64: znode.data) == version.bytes { return }
+        throw CommandFailure.conditionNotMet(
+            "\(subject) not restored: its present access list may show the value to somebody who "
+                + "could not read it then; to write it all the same, pass the output of --show "
+                + "\(version.index) to roost znode set" + (reason.map { "; \($0)" } ?? "")
+        )
     }
 
     private func writeKey() async throws {

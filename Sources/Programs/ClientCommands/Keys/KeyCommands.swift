@@ -121,7 +121,9 @@ struct KeyPut: ClientCommand {
         let isDone = response.text == "true"
         if options.json { try Terminal.json(["Key": key, "Result": response.text]) }
         guard isDone else {
-            throw CommandFailure.conditionNotMet("key '\(key)' not set: \(response.reason ?? refusal)")
+            throw CommandFailure.conditionNotMet(
+                "key '\(key)' not set: \(response.reason ?? refusal)"
+            )
         }
         await overwrite?.report()
     }

@@ -1,3 +1,4 @@
+import LogCommands
 import Moments
 
 /// Runs an undo or a rewind: shows the server's preview, asks the user, and makes the change.
@@ -7,6 +8,7 @@ struct Reversal {
     let json: Bool
     /// The prefix of a rewind, if it must take no neighbours.
     var openPrefix: OpenPrefix?
+    var listChoice: ListChoice?
 
     /// The user's answer to a preview.
     enum Answer {
@@ -80,6 +82,7 @@ struct Reversal {
         var route = route
         route.itemsMax = itemsMax
         route.onlyMissing = options.missing
+        route.listChoice = listChoice
         return route
     }
 
@@ -109,8 +112,8 @@ struct Reversal {
         if canKeep, Consent.agrees(to: "Keep their changes, and only bring back what is gone?") {
             return .onlyMissing
         }
-        let summary = "\(title): \(preview.summary)"
-        try Consent.require("Go on?", preview: Terminal.isOutput ? [] : [summary])
+        let summary = ["\(title): \(preview.summary)"] + preview.accessLines
+        try Consent.require("Go on?", preview: Terminal.isOutput ? [] : summary)
         return .goOn
     }
 

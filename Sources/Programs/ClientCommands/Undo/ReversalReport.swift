@@ -92,6 +92,28 @@ struct ReversalReport: Codable {
         }
     }
 
+    /// Permissions that an identity gains, and on how many znodes.
+    struct Gain: Codable {
+        var scheme: String
+        var id: String
+        var permissions: String
+        var count: Int
+        var example: String
+
+        enum CodingKeys: String, CodingKey {
+            case scheme = "Scheme"
+            case id = "ID"
+            case permissions = "Permissions"
+            case count = "Count"
+            case example = "Example"
+        }
+
+        var text: String {
+            let others = count > 1 ? " and \(count - 1) more" : ""
+            return "\(scheme):\(id) gains \(permissions) on \(example)\(others)"
+        }
+    }
+
     var index: UInt64
     var to: UInt64
     var creates: Int
@@ -104,6 +126,11 @@ struct ReversalReport: Codable {
     var expiring: Int?
     var excerptBytesMax: Int?
     var writers: [Writer]?
+    var gains: [Gain]?
+    var moreGains: Bool?
+    /// The first of the znodes that do not get the backup's access list, and their number.
+    var keptLists: [String]?
+    var keptListCount: Int?
 
     enum CodingKeys: String, CodingKey {
         case index = "Index"
@@ -117,6 +144,10 @@ struct ReversalReport: Codable {
         case expiring = "Expiring"
         case excerptBytesMax = "ExcerptBytesMax"
         case writers = "Writers"
+        case gains = "Gains"
+        case moreGains = "MoreGains"
+        case keptLists = "KeptLists"
+        case keptListCount = "KeptListCount"
     }
 
     var count: Int { creates + updates + deletes }
@@ -141,6 +172,17 @@ struct ReversalReport: Codable {
             Terminal.line("... and \(count - items.count) more\(note)")
         }
         printSkipped()
+        for line in accessLines { Terminal.line(line) }
+    }
+
+    /// The lines that say which later access lists stay, and who gains access.
+    var accessLines: [String] {
+        var lines = (keptLists ?? []).map { "list kept  \($0): not replaced by the backup's" }
+        let unlisted = (keptListCount ?? 0) - lines.count
+        if unlisted > 0 { lines.append("... and \(unlisted) more lists kept") }
+        lines += (gains ?? []).map { "access  \($0.text)" }
+        if moreGains == true { lines.append("... and more identities gain access") }
+        return lines
     }
 
     /// Names the running clients whose changes are reverted, on standard error.
@@ -157,9 +199,11 @@ struct ReversalReport: Codable {
     func printDifferences(from preview: ReversalReport) {
         let skipsOthers =
             skips != preview.skips || skipped.map(\.name) != preview.skipped.map(\.name)
-        guard skipsOthers || summary != preview.summary else { return }
+        let newLines = accessLines == preview.accessLines ? [] : accessLines
+        guard skipsOthers || summary != preview.summary || !newLines.isEmpty else { return }
         Terminal.line("After changes since the preview: \(summary)")
         if skipsOthers { printSkipped() }
+        for line in newLines { Terminal.line(line) }
     }
 
     private func printSkipped() {

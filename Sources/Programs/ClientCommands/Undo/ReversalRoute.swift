@@ -1,4 +1,5 @@
 import Foundation
+import LogCommands
 import RoostClient
 
 /// The requests of one undo or rewind.
@@ -14,6 +15,7 @@ struct ReversalRoute {
     var onlyMissing = false
     /// Whether writes since the preview are overwritten.
     var overwrites = false
+    var listChoice: ListChoice?
 
     init(undoing entry: UInt64, client: ConsulClient) {
         self.client = client
@@ -67,6 +69,7 @@ struct ReversalRoute {
     ) async throws(CommandFailure) -> ReversalReport {
         var query = query + [("limit", "\(itemsMax)")]
         if onlyMissing { query.append(("missing", nil)) }
+        if let listChoice { query.append(("lists", listChoice.rawValue)) }
         return try await client.decoded(method, path, query, body: excerpt, what: what)
     }
 }

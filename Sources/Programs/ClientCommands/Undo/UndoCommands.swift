@@ -1,4 +1,5 @@
 import ArgumentParser
+package import LogCommands
 import Moments
 
 struct UndoCommand: ClientCommand {
@@ -11,7 +12,8 @@ struct UndoCommand: ClientCommand {
             change.
 
             It refuses if one of the keys or znodes was changed again later. With --missing, it \
-            restores only those that are still deleted. Locks and ephemeral znodes are left alone.
+            restores only those that are still deleted. Locks and ephemeral znodes are left alone. \
+            If an old access list returns, the preview names who gains access.
 
             Exit code 1: refused, or not confirmed; nothing was changed.
 
@@ -87,10 +89,18 @@ package struct RewindOptions: ParsableArguments {
     }
 
     /// Rewinds to a backup; see `BackupRewind.run`.
-    package func rewind(probingWith empty: [UInt8], to open: () throws -> RewindSource) async throws
-    {
+    package func rewind(
+        probingWith empty: [UInt8],
+        lists: ListChoice?,
+        to open: () throws -> RewindSource
+    ) async throws {
         try await perform {
-            try await BackupRewind(reversal: $0, subject: subject).run(empty: empty, open: open)
+            var reversal = $0
+            reversal.listChoice = lists
+            try await BackupRewind(reversal: reversal, subject: subject).run(
+                empty: empty,
+                open: open
+            )
         }
     }
 

@@ -3,6 +3,7 @@ import Backup
 import Bytes
 import ChangeRecords
 import ClientCommands
+import LogCommands
 import Moments
 import StateMachine
 
@@ -25,6 +26,11 @@ struct RewindCommand: AsyncParsableCommand {
             of backups on this machine. Without --to, the newest state of that directory is used. \
             A very large folder of keys is then restored by several changes.
 
+            From the history, znodes get their old access lists, and the preview names who gains \
+            access. From a backup, a znode gets the narrower of its present list and the backup's. \
+            If neither is narrower, as after a changed password, nothing is rewound until you \
+            choose with --lists.
+
             If one of the listed keys or znodes changes before you confirm, nothing is rewound; \
             --yes overwrites such a change. Locks and ephemeral znodes are left alone. \
             app --recursive is refused if it would take apple too: write app/ for the folder, or \
@@ -40,6 +46,7 @@ struct RewindCommand: AsyncParsableCommand {
               roost rewind --znode /app --recursive --to 0x29 --missing
               roost rewind app/ --recursive --from /backup/roost --to 2d
               roost rewind --znode /app --recursive --from monday.snap
+              roost rewind --znode /app --recursive --from monday.snap --lists present
             """
     )
 
@@ -51,9 +58,22 @@ struct RewindCommand: AsyncParsableCommand {
     @OptionGroup var backups: BackupOptions
     @Option(help: .init("With --from: where to unpack; default: /var/tmp.", valueName: "dir"))
     var scratch: String?
+    @Option(
+        help: .init(
+            "With --from: present or snapshot, for a znode where neither list is narrower.",
+            valueName: "choice"
+        )
+    )
+    var lists: String?
     @OptionGroup var options: RewindOptions
 
     func validate() throws {
+        if let lists, ListChoice(rawValue: lists) == nil {
+            throw ValidationError("--lists must be present or snapshot")
+        }
+        if lists != nil, from == nil || !options.isOfZnodes {
+            throw ValidationError("--lists needs --from and --znode")
+        }
         if let from { return try backups.validate(for: from, to: to) }
         guard let to else { throw ValidationError("give --to with a moment, or --from a backup") }
         guard backups.cluster == nil, scratch == nil else {
@@ -67,7 +87,8 @@ struct RewindCommand: AsyncParsableCommand {
         var empty = Excerpt(of: options.isOfZnodes ? .znode : .key)
         // This range contains no key, so the server need not read the folder.
         empty.head.end = "\0"
-        try await options.rewind(probingWith: empty.bytes) {
+        let choice = lists.flatMap(ListChoice.init(rawValue:))
+        try await options.rewind(probingWith: empty.bytes, lists: choice) {
             let (state, time) = try open(from)
             let index = state.machine.summary.clientIndex
             let text = "index \(index) (\(TimeText.text(milliseconds: time))) of \(from)"

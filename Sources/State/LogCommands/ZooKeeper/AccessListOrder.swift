@@ -57,4 +57,18 @@ extension [ACLEntry] {
     public func grantsNothing(beyond other: [ACLEntry]) -> Bool {
         self == other || AccessListOrder.effective(self).allSatisfy(AccessListOrder(other).covers)
     }
+
+    /// This list's entries, reduced to the permissions that the other list does not grant.
+    public func grants(beyond other: [ACLEntry]) -> [ACLEntry] {
+        let order = AccessListOrder(other)
+        return AccessListOrder.effective(self).compactMap { entry in
+            let single: [Permissions] = [.read, .write, .create, .delete, .admin]
+            let more = single.filter {
+                entry.permissions.contains($0)
+                    && !order.covers(ACLEntry(permissions: $0, identity: entry.identity))
+            }
+            if more.isEmpty { return nil }
+            return ACLEntry(permissions: Permissions(more), identity: entry.identity)
+        }
+    }
 }

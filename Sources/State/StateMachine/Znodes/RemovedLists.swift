@@ -94,6 +94,14 @@ extension StateView {
         return oldest.rawSpan[word: 0] > index
     }
 
+    /// Whether a changed list may have been removed after this index, but before level 15.
+    package func hasUnrecordedLists(after index: UInt64) throws(StateError) -> Bool {
+        let summary = try summary
+        guard summary.aclNewest > AccessListSweep.countMin else { return false }
+        return summary.level < .fifteen
+            || summary.restores.clientIndex(ofEntry: summary.digestSince) > index
+    }
+
     func storedRecord(_ key: RawSpan) throws(StateError) -> ZnodeRecord? {
         guard let row = try get(key, in: tables.znodes) else { return nil }
         return try Self.znodeRecord(row)

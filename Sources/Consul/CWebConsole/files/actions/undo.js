@@ -3,7 +3,8 @@
 
 import { call, hasStatus } from '../core/api.js';
 import { h } from '../core/dom.js';
-import { number, plain, time } from '../core/format.js';
+import { name, number, plain, time } from '../core/format.js';
+import { accessLine } from '../data/znodes.js';
 import { ask } from '../widgets/dialog.js';
 import { button, checkbox, notice, select } from '../widgets/widgets.js';
 import {
@@ -22,8 +23,9 @@ import {
 /**
  * @typedef {{Index: number, Creates: number, Updates: number, Deletes: number, Expiring?: number,
  *   Items: import('./preview.js').Item[], Skips: number, Skipped: import('./preview.js').Skip[],
- *   Writers?: Writer[]}} Report
+ *   Writers?: Writer[], Gains?: Gain[], MoreGains?: boolean}} Report
  */
+/** @typedef {import('../data/znodes.js').Access & {Count: number, Example: string}} Gain */
 /**
  * @typedef {{Who?: {Address?: string, Accessor?: string, Session?: string, Identities?: string[]},
  *   Changes: number, Example: string}} Writer
@@ -73,12 +75,20 @@ function writersView(writers) {
 }
 
 /** @param {Report} report */
+function gainsView({ Gains, MoreGains }) {
+  const line = (/** @type {Gain} */ gain) =>
+    h('li', accessLine(gain), ' on ', name(gain.Example), gain.Count > 1 && ` and ${number(gain.Count - 1)} more`);
+  return Gains && notice('warning', 'These gain access:', h('ul', Gains.map(line), MoreGains && h('li', 'and others')));
+}
+
+/** @param {Report} report */
 function reportView(report) {
   const { Items, Skips, Skipped, Expiring, Writers } = report;
   const effect = summary(report, ['brings back', 'reverts', 'deletes']);
   const sentence = ['This ', h('b', effect), ', all at once. It can be undone in turn.'];
   return [
     h('p', { role: 'status' }, effect ? sentence : 'There is nothing to change.'),
+    gainsView(report),
     Writers && writersView(Writers),
     itemsView(Items, changeCount(report)),
     skipsView('The servers will delete these again:', notesOf(Items), Expiring),
