@@ -18,6 +18,8 @@ package enum SnapshotRestore {
         /// Whether it ends all sessions and grants no lock in its first minute, since holders
         /// of the old cluster that the state lacks may be at work.
         let delaysLocks: Bool
+        /// When the state was saved, in milliseconds since 1970, if that is known.
+        package var savedAt: Int64?
 
         package init(name: String, firstIndex: LogIndex = .zero, delaysLocks: Bool = true) {
             (self.name, self.firstIndex, self.delaysLocks) = (name, firstIndex, delaysLocks)
@@ -63,7 +65,9 @@ package enum SnapshotRestore {
                 let tables = try StateTables.open(environment)
                 let machine = try Machine(environment: environment, tables: tables)
                 let (index, term) = (head.manifest.index, head.manifest.term)
-                _ = try fill(directory, beginning, machine, environment, index, term)
+                var dated = beginning
+                dated.savedAt = head.time
+                _ = try fill(directory, dated, machine, environment, index, term)
             } catch let error as StateError { throw StoreError.database("\(place): \(error)") }
             try FileSystem.removeDirectory(place)
             return head
@@ -142,7 +146,9 @@ package enum SnapshotRestore {
             }
             let summary = machine.summary
             let used = max(summary.clientIndex, machine.laterIndex)
-            let first = RestoredIndex.first(above: used, now: wallMilliseconds())
+            let now = wallMilliseconds()
+            let wasAhead = RestoredIndex.isAhead(used, at: beginning.savedAt ?? now)
+            let first = RestoredIndex.first(above: used, wasAhead: wasAhead, now: now)
             let skipped = max(first, beginning.firstIndex.rawValue) - 1
             index = max(last, LogIndex(summary.restores.entry(ofClientIndex: skipped)))
             try machine.forgetMembers(skippingTo: index.rawValue)

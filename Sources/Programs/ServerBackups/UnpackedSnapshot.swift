@@ -39,6 +39,7 @@ struct UnpackedSnapshot {
                 let (state, tables, saved) = try Self.unpack(place, level: level, older: older)
                 source = try RestoreSource(state, tables, scope: .everything)
                 (source.savedLevel, environment) = (saved, state)
+                source.wasAhead = RestoredIndex.isAhead(source.summary.clientIndex, at: head.time)
                 (owner, byteCount) = (state, try state.usedBytes())
             } else {
                 let file = place.archive
@@ -52,7 +53,8 @@ struct UnpackedSnapshot {
                 let scope: RestoreScope = isOfZooKeeper ? .zooKeeper : .consul
                 source = try RestoreSource(state.environment, state.tables, scope: scope)
                 (owner, byteCount) = (state, try state.environment.usedBytes())
-                environment = state.environment
+                // No index of these servers comes from the clock.
+                (environment, source.wasAhead) = (state.environment, true)
                 leftOut = report.leftOut.map { "\($0.count) \($0.kind)" }
                 warnings = report.warnings
                 hasConsulsTokens = report.hasTokens

@@ -69,7 +69,7 @@
 ///
 /// Level 15: the server that proposes a restore decides its rights and its index, and the last step
 /// checks a condition (`RestoreDecision`). A restore lowers no key's LockIndex. The state remembers
-/// the changed access lists of deleted znodes (`RemovedList`).
+/// the changed access lists of deleted znodes (`RemovedList`), and deleted prepared queries.
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 

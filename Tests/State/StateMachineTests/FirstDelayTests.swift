@@ -24,6 +24,13 @@ extension SurvivorTests {
         for now in [Int64.min, 0, .max] { #expect(RestoredIndex.first(above: 1 << 60, now: now) > 1 << 60) }
     }
 
+    @Test func `the index does not fall when the clock passes a state that was ahead`() {
+        let last: UInt64 = 3_300_000_000_000
+        #expect(RestoredIndex.isAhead(last, at: Self.now))
+        let indexes = (0..<100).map { RestoredIndex.first(above: last, wasAhead: true, now: Self.now + $0 * 86_400_000) }
+        #expect(zip(indexes, indexes.dropFirst()).allSatisfy(<))
+    }
+
     @Test func `level 14 gets no snapshot that would lengthen its index`() throws {
         let state = try Self.cluster("own", level: .fourteen)
         for id: ByteString in ["own", "other"] {

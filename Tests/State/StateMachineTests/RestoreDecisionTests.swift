@@ -104,6 +104,16 @@ extension SurvivorTests {
         #expect(found.count == (revivesTokens ? 4 : 3))
     }
 
+    @Test func `another cluster's query stays deleted once it was deleted here`() throws {
+        let (other, value) = (try Self.cluster("other"), [1] + Array(#"{"Token":"secret"}"#.utf8))
+        try other.apply(.object(.set(StoredObject(.preparedQuery, name: "q", value: value))))
+        let saved = try save(other)
+        #expect(try restore(saved).isEmpty)
+        try live.apply(.object(.delete(.preparedQuery, name: "q")))
+        #expect(try restore(saved) == ["stays deleted: prepared query q"])
+        #expect(try live.read { try $0.objects(.preparedQuery) }.isEmpty)
+    }
+
     @Test(arguments: ["value", long])
     func `no restore lowers a LockIndex`(value: String) throws {
         try live.openConsulSession("a")

@@ -160,8 +160,8 @@ extension SurvivorTests {
         func fill(_ range: Range<Int>) throws {
             try live.machine.edit(at: live.index) { batch throws(StateError) in
                 for number in range {
-                    let key = Array("\(number)".utf8)
-                    try batch.remember(list: [], of: key.rawSpan)
+                    let removed = RemovedList(index: batch.entry.index, list: [UInt8(number % 2)])
+                    try batch.remember(removed, at: RemovedList.hash(Array("\(number)".utf8)))
                 }
             }
         }
@@ -171,6 +171,15 @@ extension SurvivorTests {
         #expect(try decide(saved).report.refusal?.contains("deleted: /db. ") == true)
         saved.lists = .snapshot
         #expect(try decide(saved).report.refusal == nil)
+        let prefix = RemovedList.tag + [3]
+        var listCount = 0
+        try live.read { view in
+            try view.scan(prefix.rawSpan, in: view.tables.meta) { _, _ in
+                listCount += 1
+                return true
+            }
+        }
+        #expect(listCount == 2, "a list is stored once, and goes with its last user")
     }
 
     @Test(arguments: [false, true])
@@ -210,13 +219,61 @@ extension SurvivorTests {
         #expect(try list(of: "/db", in: live) == Self.closed)
     }
 
+    @Test(arguments: [false, true])
+    func `a znode that is created again with a narrower list stops the last step`(wasOpen: Bool) throws {
+        try live.create("/db", acl: wasOpen ? [.open] : Self.closed + Self.only("reader"))
+        let outcome = try race(try save(live)) {
+            try live.delete("/db")
+            try live.create("/db", acl: Self.closed)
+        }
+        #expect(outcome == .outdated)
+    }
+
+    @Test func `a second decision begins with the snapshot's lists`() throws {
+        try live.create("/db")
+        let copy = try StateFixture(copying: live)
+        var source = try RestoreSource(copy.environment, copy.tables, scope: .everything)
+        for name in ["first", "second"] {
+            try setList(Self.only(name), of: "/db", in: live)
+            try live.read { try source.decide(by: $0, now: Self.now) }
+            #expect(source.report.refusal == nil && source.report.lines.count == 1)
+            #expect(try list(of: "/db", in: copy) == Self.only(name))
+        }
+    }
+
+    @Test func `an ephemeral znode hides no narrowing of its path`() throws {
+        try live.openSession(Self.first)
+        for (path, flags) in [("/db", Int32(0)), ("/owned", 1)] {
+            try live.create(path, flags: flags, session: Self.first)
+        }
+        let past = try StateFixture(copying: live)
+        for path: ByteString in ["/db", "/owned"] { try close(path, in: live) }
+        try live.delete("/db")
+        try live.create("/db", flags: 1, session: Self.first)
+        _ = try live.read { try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil) }
+        for path in ["/db", "/owned"] { #expect(try list(of: path, in: past) == Self.closed) }
+    }
+
+    @Test func `a past state knows the later lists of znodes that it lacks`() throws {
+        let past = try StateFixture(copying: live)
+        for path in ["/living", "/gone"] { try live.create(path) }
+        let saved = try save(live)
+        for path: ByteString in ["/living", "/gone"] { try close(path, in: live) }
+        try live.delete("/gone")
+        _ = try live.read { try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil) }
+        try restore(saved, into: past)
+        for path in ["/living", "/gone"] { #expect(try list(of: path, in: past) == Self.closed) }
+    }
+
     @Test func `znodes that come and go during the upload stop nothing`() throws {
         for path in ["/closed", "/plain"] { try live.create(path) }
         try close("/closed", in: live)
+        try live.create("/born", acl: Self.closed)
         let outcome = try race(try save(live)) {
             for path in ["/closed", "/plain"] { try live.delete(path) }
             for path in ["/plain", "/new"] { try live.create(path) }
             try close("/new", in: live)
+            try live.delete("/born")
         }
         #expect(outcome == .restored(index: live.index))
     }

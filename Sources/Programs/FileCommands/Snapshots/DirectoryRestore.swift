@@ -31,7 +31,9 @@ struct DirectoryRestore {
     /// Creates the data directory of a new cluster.
     func create(_ directory: String, as beginning: SnapshotRestore.Beginning, asJSON: Bool) throws {
         let (state, differences) = try options.reading(path) { backups in
-            try SnapshotRestore.restore(to: directory, as: beginning) { scratch in
+            var dated = beginning
+            dated.savedAt = max(backups.time(at: backups.chain.last) ?? 0, backups.snapshots.last?.head.time ?? 0)
+            return try SnapshotRestore.restore(to: directory, as: dated) { scratch in
                 let (replay, differences) = try replay(backups, scratch: scratch)
                 return (replay.state, (RebuiltState(replay), differences))
             }

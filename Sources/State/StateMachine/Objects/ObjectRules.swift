@@ -11,7 +11,11 @@ extension ApplyTransaction {
         case .delete(let kind, let name, let condition):
             let record = try view.object(kind, name: name)
             guard holds(condition, for: record) else { return .object(.conditionFailed) }
-            if let record { try deleteObject(record) }
+            guard let record else { return .object(.done) }
+            try deleteObject(record)
+            if kind == .preparedQuery, summary.level >= .fifteen {
+                try remember(DeletedSecretKey.hash(record.object.deletionName), in: .object)
+            }
             return .object(.done)
         }
     }

@@ -62,22 +62,22 @@ extension StateView {
         guard let kind = name.first.flatMap(ACLObjectKind.init(rawValue:)) else { return false }
         return try hasDeleted(secret: kind.deletionName(of: ByteString(Array(name.dropFirst()))))
     }
-}
 
-extension ApplyTransaction {
     /// The key of each changed object, followed by the hashes of its form and its key.
-    func changedForms() throws(StateError) -> SpillList {
-        let forms = SpillList(beside: transaction.environment)
+    func changedForms(beside environment: Environment) throws(StateError) -> SpillList {
+        let forms = SpillList(beside: environment)
         for prefix in LaterRights.prefixes {
             var rows = RowPortions(withPrefix: prefix, in: tables.meta)
-            while let (key, row) = try rows.next(in: view) {
+            while let (key, row) = try rows.next(in: self) {
                 guard let form = ObjectForm(key: key, row: row), form.isChanged else { continue }
                 for part in [form.key, form.formHash, form.keyHash] { try forms.add(part) }
             }
         }
         return forms
     }
+}
 
+extension ApplyTransaction {
     /// Remembers those of the `changedForms` that the restored rows lack.
     mutating func rememberDisplaced(_ forms: SpillList) throws(StateError) {
         for position in stride(from: 0, to: forms.count, by: 3) {

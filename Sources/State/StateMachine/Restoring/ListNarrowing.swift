@@ -56,16 +56,20 @@ extension ApplyTransaction {
         _ terms: Reconciliation,
         _ report: inout RestoreReport
     ) throws(StateError) {
+        if terms.isRunning { try resetLists(&report) }
         let hasRemoved = try later.removedListCount > 0
         let doubts = try mayHaveForgotten(later, terms)
         var narrowing = ListNarrowing(terms)
         var rows = RowPortions(withPrefix: [], in: tables.znodes)
         while let (key, row) = try rows.next(in: view) {
             let record = try StateView.znodeRecord(row.rawSpan)
-            let present = try later.storedRecord(key.rawSpan)
-            // An ephemeral znode never meets another znode's data; see `LivingEphemerals`.
-            if record.isEphemeral || present?.isEphemeral == true && record.childCount == 0 {
-                continue
+            var present = try later.storedRecord(key.rawSpan)
+            if record.isEphemeral {
+                // It keeps its data only in a new cluster, and only if the sessions are kept.
+                guard !terms.isRunning, present?.czxid == record.czxid else { continue }
+            } else if present?.isEphemeral == true, record.childCount == 0 {
+                // It takes the saved znode's place, or is gone by then.
+                present = nil
             }
             var removed: RemovedList?
             if hasRemoved, present?.hasChangedList != true {
@@ -89,6 +93,7 @@ extension ApplyTransaction {
             case .overruled: report.overruled.add(try path(key, row))
             case .later(let list):
                 report.add(.relisted, "znode", ByteString(try path(key, row)))
+                if terms.isRunning { try keepOriginal(record, key: key) }
                 try relist(record, key: key, by: list, versionMin: present?.aversion ?? 0)
             }
         }
@@ -104,6 +109,36 @@ extension ApplyTransaction {
             return true
         }
         return try later.hasForgottenLists(after: summary.clientIndex)
+    }
+
+    /// The lists that a decision has replaced, for the next one. No piece has these rows.
+    ///
+    /// ```
+    /// "restore" 02 hash of the znode's key    its ACLID and aversion as UInt64, then its key
+    /// ```
+    private static let originalTag = Staging.key + [2]
+
+    private mutating func keepOriginal(_ record: ZnodeRecord, key: [UInt8]) throws(StateError) {
+        var writer = ByteWriter(reserving: 16 + key.count)
+        writer.integer(UInt64(record.acl.value))
+        writer.integer(UInt64(UInt32(bitPattern: record.aversion)))
+        writer.append(key)
+        let name = Self.originalTag + RemovedList.hash(key)
+        try put(name.rawSpan, writer.bytes.rawSpan, in: tables.meta)
+    }
+
+    private mutating func resetLists(_ report: inout RestoreReport) throws(StateError) {
+        report.forget(.relisted)
+        var rows = RowPortions(withPrefix: Self.originalTag, in: tables.meta)
+        while let (name, row) = try rows.next(in: view) {
+            let key = Array(row.dropFirst(16))
+            if var record = try znodeRecord(key.rawSpan) {
+                record.acl = ACLID(UInt32(truncatingIfNeeded: row.rawSpan[word: 0]))
+                record.aversion = Int32(truncatingIfNeeded: row.rawSpan[word: 8])
+                try rewrite(record, key: key.rawSpan)
+            }
+            try delete(name.rawSpan, in: tables.meta)
+        }
     }
 
     private func path(_ key: [UInt8], _ row: [UInt8]) throws(StateError) -> [UInt8] {

@@ -6,11 +6,11 @@ struct LockCounts {
     /// For each key that was ever locked: its LockIndex as UInt64, then its stored key.
     fileprivate let keys: SpillList
 
+    /// A malformed row is skipped, since an error would stop every member.
     init(of later: borrowing StateView, beside environment: Environment) throws(StateError) {
         let keys = SpillList(beside: environment)
         try later.scan(RawSpan(), in: later.tables.keys) { key, row throws(StateError) in
-            let count = try StateView.keyRow(row).lockIndex
-            guard count > 0 else { return true }
+            guard let count = (try? KeyRow(decoding: row))?.lockIndex, count > 0 else { return true }
             var writer = ByteWriter(reserving: 8 + key.byteCount)
             writer.integer(count)
             writer.append(key)

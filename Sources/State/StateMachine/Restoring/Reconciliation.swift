@@ -11,6 +11,8 @@ struct Reconciliation {
     /// The level at which the state was saved.
     var savedLevel: ClusterLevel
     var lists: ListChoice?
+    /// Whether the later state is that of the cluster into which the restore goes.
+    var isRunning = false
     /// Whether `LaterLists` will have the last word.
     var isOverruled = false
 }
@@ -33,8 +35,7 @@ extension Machine {
             if !revivesTokens, try batch.reconcile(with: later, terms, &report) {
                 try batch.keepManagementTokens(of: later)
             }
-            try batch.mergeRevocations(of: later)
-            try batch.raise(try LockCounts(of: later, beside: batch.transaction.environment))
+            try batch.inherit(from: later)
         }
         return report
     }
@@ -65,6 +66,17 @@ extension ApplyTransaction {
         }
         if terms.scope.hasZnodes { try narrowLists(by: later, terms, &report) }
         return losesManagement
+    }
+
+    /// Takes from a later state what the last step of a restore into that one would keep of it.
+    fileprivate mutating func inherit(from later: borrowing StateView) throws(StateError) {
+        let place = transaction.environment
+        try mergeRevocations(of: later)
+        try raise(try LockCounts(of: later, beside: place))
+        if summary.level >= .fourteen { try rememberDisplaced(try later.changedForms(beside: place)) }
+        guard summary.level >= .fifteen else { return }
+        try mergeRemovedLists(of: later)
+        try remember(try DisplacedLists(of: later, beside: place))
     }
 
     private mutating func deleteTokens(
@@ -106,12 +118,14 @@ extension ApplyTransaction {
             let saved = try ObjectRecord(decoding: row.rawSpan)
             let name = saved.object.name
             let present = try later.object(.preparedQuery, name: name)
-            let isLater = lineage != .foreign || present?.modifyIndex ?? 0 > saved.modifyIndex
+            let isDeleted = try later.hasDeleted(secret: saved.object.deletionName)
+            let isChanged = present?.modifyIndex ?? 0 > saved.modifyIndex
+            let isLater = lineage != .foreign || isDeleted || isChanged
             guard isLater, present?.object != saved.object, saved.object.lendsToken else {
                 continue
             }
             try remove(saved.object)
-            var fate: RestoreReport.Fate = lineage == .direct ? .deleted : .doubted
+            var fate: RestoreReport.Fate = lineage == .direct || isDeleted ? .deleted : .doubted
             if let present { fate = try store(present) == nil ? .changed : .doubted }
             report.add(fate, "prepared query", name)
         }

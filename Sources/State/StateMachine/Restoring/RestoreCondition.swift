@@ -11,7 +11,9 @@ internal import LogCommands
 /// step itself deletes the staged tokens whose deletion is remembered.
 struct RestoreCondition {
     private var hash = SHA256()
-    private var lastList: (id: ACLID, hash: [UInt8])?
+    private var lastList: (id: ACLID, hash: [UInt8], shortHash: UInt64)?
+    /// The XXH64 of each staged list.
+    private var stagedLists: [ACLID: UInt64] = [.open: XXH64.hash(ACLCodec.open)]
     private let hasRemovedLists: Bool
 
     private static let queryTag = ObjectKey.object(.preparedQuery, "")
@@ -29,13 +31,25 @@ struct RestoreCondition {
 
     var digest: [UInt8] { Array(hash.finalize()) }
 
+    /// Call it for all pieces before `add`, since the lists follow their znodes.
+    /// - Returns: whether a later piece can matter.
+    mutating func learnLists(in piece: [UInt8]) throws(StateError) -> Bool {
+        for row in try ApplyTransaction.rows(ofStaged: piece) {
+            guard row.table.rawValue <= RestoredTable.acls.rawValue else { return false }
+            guard row.table == .acls, let id = ACLID(listKey: piece.rawSpan.extracting(row.key))
+            else { continue }
+            stagedLists[id] = XXH64.hash(piece.rawSpan.extracting(row.value))
+        }
+        return true
+    }
+
     /// - Returns: whether a later piece can matter.
     mutating func add(_ piece: [UInt8], in live: borrowing StateView) throws(StateError) -> Bool {
         for row in try ApplyTransaction.rows(ofStaged: piece) {
             let key = Array(piece[row.key])
             switch row.table {
             case .meta: try add(key, piece.rawSpan.extracting(row.value), in: live)
-            case .znodes: if let list = try lastSetList(key, in: live) { add(key, list) }
+            case .znodes: try add(znode: key, piece.rawSpan.extracting(row.value), in: live)
             default: return false
             }
         }
@@ -62,21 +76,30 @@ struct RestoreCondition {
         add(key, writer.bytes)
     }
 
-    /// The hash of the last list that was set at a path, whether its znode still exists or not.
-    private mutating func lastSetList(_ key: [UInt8], in live: borrowing StateView)
-        throws(StateError) -> [UInt8]?
+    /// Adds the last list that was set at a path, whether its znode still exists or not, and the
+    /// list with which the present znode was created, if that may be narrower than the staged one.
+    private mutating func add(znode key: [UInt8], _ row: RawSpan, in live: borrowing StateView)
+        throws(StateError)
     {
-        guard let record = try live.storedRecord(key.rawSpan), record.hasChangedList else {
-            guard hasRemovedLists, let list = try live.removedList(key.rawSpan)?.list else {
-                return nil
-            }
-            return Array(SHA256.hash(data: list))
+        var present: ZnodeRecord?
+        if let stored = try live.get(key.rawSpan, in: live.tables.znodes) {
+            present = try? ZnodeRecord(decoding: stored)
         }
-        if lastList?.id != record.acl {
-            let list = ACLCodec.encode(try live.aclEntries(record.acl))
-            lastList = (record.acl, Array(SHA256.hash(data: list)))
+        if present?.hasChangedList != true, hasRemovedLists,
+            let list = try live.removedList(key.rawSpan)?.list
+        {
+            add(key, Array(SHA256.hash(data: list)))
         }
-        return lastList?.hash
+        guard let present, !present.isEphemeral, present.hasChangedList || present.acl != .open
+        else { return }
+        if lastList?.id != present.acl {
+            var list: [UInt8] = []
+            do { list = ACLCodec.encode(try live.aclEntries(present.acl)) } catch .damaged { return }
+            lastList = (present.acl, Array(SHA256.hash(data: list)), XXH64.hash(list))
+        }
+        guard let list = lastList else { return }
+        let staged = (try? ZnodeRecord(decoding: row)).flatMap { stagedLists[$0.acl] }
+        if present.hasChangedList || staged != list.shortHash { add(key, list.hash) }
     }
 
     private mutating func add(_ key: [UInt8], _ present: [UInt8]) {
@@ -91,6 +114,9 @@ extension ApplyTransaction {
     func meetsCondition(of staging: Staging) throws(StateError) -> Bool {
         guard let wanted = staging.terms?.decision?.condition, !wanted.isEmpty else { return true }
         var condition = try RestoreCondition(try lineage(of: staging), summary, in: view)
+        for number in 0..<staging.pieceCount {
+            guard try condition.learnLists(in: try stagedPiece(number)) else { break }
+        }
         for number in 0..<staging.pieceCount {
             guard try condition.add(try stagedPiece(number), in: view) else { break }
         }

@@ -47,12 +47,16 @@ public struct RestoreReport: Sendable {
         fates[fate, default: Names()].add(Array("\(kind) ".utf8) + name.bytes, limit: Int(limit))
     }
 
+    mutating func forget(_ fate: Fate) { fates[fate] = nil }
+
     /// A line for each object that differs from the snapshot.
     public var lines: [String] {
         Fate.allCases.flatMap { fate -> [String] in
             guard let names = fates[fate] else { return [] }
             let rest = names.count - names.first.count
-            return (names.first + (rest > 0 ? ["\(rest) more"] : [])).map {
+            // A second decision may name an object again.
+            var seen: Set<String> = []
+            return (names.first.filter { seen.insert($0).inserted } + (rest > 0 ? ["\(rest) more"] : [])).map {
                 "\(fate.rawValue): \($0)"
             }
         }

@@ -11,15 +11,24 @@ public enum RestoredIndex {
     private static let startMilliseconds: Int64 = 1_767_225_600_000
     private static let countPerMillisecond: UInt64 = 100
 
+    /// Whether an index was above the clock's count at a time, in milliseconds since 1970.
+    public static func isAhead(_ index: UInt64, at time: Int64) -> Bool { index >= count(at: time) }
+
     /// A state that is ahead of the clock, as one from ZooKeeper can be, skips a tenth of the
     /// clock's count. So a later restore of it also begins above an earlier one.
     /// - Parameters:
     ///   - last: the state's last index, as clients see it.
+    ///   - wasAhead: whether it may have been ahead at an earlier restore, though the clock has
+    ///     passed it since.
     ///   - now: milliseconds since 1970.
-    public static func first(above last: UInt64, now: Int64) -> UInt64 {
-        let elapsed = UInt64(max(now, startMilliseconds + 1) - startMilliseconds)
-        let limit = RestoreLimits.indexMax
-        let count = min(elapsed, limit / countPerMillisecond) * countPerMillisecond
-        return last < count ? count : min(last, limit) + count / 10
+    public static func first(above last: UInt64, wasAhead: Bool = false, now: Int64) -> UInt64 {
+        let count = count(at: now)
+        guard wasAhead || last >= count else { return count }
+        return max(count, min(last, RestoreLimits.indexMax) + count / 10)
+    }
+
+    private static func count(at time: Int64) -> UInt64 {
+        let elapsed = UInt64(max(time, startMilliseconds + 1) - startMilliseconds)
+        return min(elapsed, RestoreLimits.indexMax / countPerMillisecond) * countPerMillisecond
     }
 }

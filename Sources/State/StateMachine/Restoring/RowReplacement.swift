@@ -135,7 +135,9 @@ extension ApplyTransaction {
         summary.ephemeralCount = snapshot.ephemeralCount
         summary.znodeBytes = snapshot.znodeBytes
         summary.aclCount = snapshot.aclCount
-        summary.aclNewest = snapshot.aclNewest
+        // From level 15 on it also tells whether the cluster has ever had lists.
+        let own = summary.level >= .fifteen ? summary.aclNewest : 0
+        summary.aclNewest = max(snapshot.aclNewest, own)
         summary.zooKeeperSessionCount = snapshot.zooKeeperSessionCount
     }
 

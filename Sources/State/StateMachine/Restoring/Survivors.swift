@@ -16,8 +16,7 @@ struct Survivors {
     fileprivate var changedForms: SpillList?
     fileprivate var lists: LaterLists?
     fileprivate var lockCounts: LockCounts?
-    /// Each znode's key, followed by its list as a `RemovedList` has it.
-    fileprivate var changedLists: SpillList?
+    fileprivate var changedLists: DisplacedLists?
     fileprivate var performer: KeptToken?
 
     /// The kinds of names that are marked while the rows are replaced; see `Staging`.
@@ -43,12 +42,16 @@ extension ApplyTransaction {
             if appliesLaterRights, !terms.revivesTokens {
                 survivors.lists = try laterLists(than: staging, lineage)
             }
-            if summary.level >= .fifteen { survivors.changedLists = try changedLists() }
+            if summary.level >= .fifteen {
+ survivors.changedLists = try DisplacedLists(of: view, beside: transaction.environment)
+}
         }
         guard staging.scope.hasConsulData else { return survivors }
         survivors.locks = try saveLocks()
         survivors.performer = try performingToken()
-        if summary.level >= .fourteen { survivors.changedForms = try changedForms() }
+        if summary.level >= .fourteen {
+survivors.changedForms = try view.changedForms(beside: transaction.environment)
+}
         if summary.level >= .fifteen {
             survivors.lockCounts = try LockCounts(of: view, beside: transaction.environment)
         }
@@ -72,7 +75,7 @@ extension ApplyTransaction {
         if let rights = survivors.rights { try reinstate(rights) }
         if let performer = survivors.performer { try preventLockout(of: performer) }
         if let forms = survivors.changedForms { try rememberDisplaced(forms) }
-        if let lists = survivors.changedLists { try rememberDisplaced(lists: lists) }
+        if let lists = survivors.changedLists { try remember(lists) }
         if let counts = survivors.lockCounts { try raise(counts) }
     }
 

@@ -17,7 +17,7 @@ public enum DeletedSecretRing: UInt8, CaseIterable, Sendable {
     case ordinary
     case login
     /// From level 14 on: policies, roles, auth methods and binding rules, by their `deletionName`,
-    /// and the `ObjectForm`s that a restore has removed.
+    /// and the `ObjectForm`s that a restore has removed. From level 15 on, prepared queries too.
     case object
 
     /// Changing a capacity needs a new level.
@@ -59,6 +59,11 @@ extension ACLObjectKind {
     func deletionName(of id: ByteString) -> ByteString {
         ByteString([0, rawValue] + id.lowercased.bytes)
     }
+}
+
+extension StoredObject {
+    /// The same for a stored object.
+    var deletionName: ByteString { ByteString([0, 0xFD, kind.rawValue] + name.lowercased.bytes) }
 }
 
 extension StateView {

@@ -7,11 +7,13 @@ package import LogCommands
 /// the table `meta` has these, so that no restore undoes a narrowing:
 ///
 /// ```
-/// "removed" 00 SHA-256 of the znode's key    turn UInt64, index UInt64, the list (`ACLCodec`)
-/// "removed" 01 slot UInt32                   index UInt64, SHA-256 of the znode's key
-/// "removed" 02                               the number of lists that the ring has taken, UInt64
+/// "removed" 00 hash of the znode's key    turn UInt64, index UInt64, hash of the list
+/// "removed" 01 slot UInt32                index UInt64, hash of the znode's key
+/// "removed" 02                            the number of lists that the ring has taken, UInt64
+/// "removed" 03 hash of a list             the number of its users UInt64, the list (`ACLCodec`)
 /// ```
-/// A full ring forgets its oldest list. Changing a limit needs a new level.
+/// A hash is the first half of a SHA-256. A full ring forgets its oldest list. Changing a limit needs
+/// a new level.
 struct RemovedList: Equatable {
     /// The index of the entry that removed the znode.
     let index: UInt64
@@ -19,18 +21,19 @@ struct RemovedList: Equatable {
     let list: [UInt8]
 
     static let capacity: UInt64 = 100_000
-    /// A longer list loses its last entries, which only narrows it. Znodes share their lists, so
-    /// whole copies could take much more room than a deletion frees.
+    /// A longer list loses its last entries, which only narrows it. This limits the work and the
+    /// room that a deletion takes.
     static let bytesMax = 1_024
 
     static let tag = Array("removed".utf8)
     fileprivate static let turnKey = tag + [2]
 
-    fileprivate static func hash(_ key: RawSpan) -> [UInt8] {
-        Array(SHA256.hash(data: key.copiedBytes()))
-    }
+    fileprivate static let pathTag = tag + [0]
 
-    fileprivate static func key(ofHash hash: some Sequence<UInt8>) -> [UInt8] { tag + [0] + hash }
+    static func hash(_ bytes: [UInt8]) -> [UInt8] { Array(SHA256.hash(data: bytes).prefix(16)) }
+
+    /// - Parameter row: a path's.
+    fileprivate static func key(ofListIn row: [UInt8]) -> [UInt8] { tag + [3] + row.dropFirst(16) }
 
     fileprivate static func key(ofTurn turn: UInt64) -> [UInt8] {
         var writer = ByteWriter(reserving: 16)
@@ -61,7 +64,7 @@ struct RemovedList: Equatable {
 }
 
 extension ZnodeRecord {
-    /// Whether the list is remembered when the znode goes. No restore brings back an ephemeral one.
+    /// Whether the list is remembered when the znode goes. An ephemeral one goes for good.
     @inline(__always)
     var hasChangedList: Bool { aversion != 0 && !isEphemeral }
 }
@@ -109,10 +112,16 @@ extension StateView {
 
     /// - Parameter key: the znode's key.
     func removedList(_ key: RawSpan) throws(StateError) -> RemovedList? {
-        guard let row = try words(2, of: RemovedList.key(ofHash: RemovedList.hash(key))) else {
-            return nil
+        let name = RemovedList.pathTag + RemovedList.hash(key.copiedBytes())
+        guard let row = try words(2, of: name) else { return nil }
+        return try removedList(in: row)
+    }
+
+    fileprivate func removedList(in row: [UInt8]) throws(StateError) -> RemovedList {
+        guard let shared = try words(1, of: RemovedList.key(ofListIn: row)) else {
+            throw .damaged(table: "meta", detail: "list of a removed znode is missing")
         }
-        return RemovedList(index: row.rawSpan[word: 8], list: Array(row.dropFirst(16)))
+        return RemovedList(index: row.rawSpan[word: 8], list: Array(shared.dropFirst(8)))
     }
 
     var removedListCount: UInt64 {
@@ -131,68 +140,75 @@ extension StateView {
         return row
     }
 
-    /// A list as `RemovedList` keeps it.
-    func listToRemember(_ id: ACLID) throws(StateError) -> [UInt8] {
-        RemovedList.encoded(try aclEntries(id))
+    /// A list as `RemovedList` keeps it; nil if a restored snapshot has left it missing or malformed,
+    /// since an error would stop every member.
+    func listToRemember(_ id: ACLID) throws(StateError) -> [UInt8]? {
+        do { return RemovedList.encoded(try aclEntries(id)) } catch .damaged { return nil }
     }
 }
 
 extension ApplyTransaction {
     @inline(never)
     mutating func rememberList(of record: ZnodeRecord, key: RawSpan) throws(StateError) {
-        guard summary.level >= .fifteen else { return }
-        try remember(list: try view.listToRemember(record.acl), of: key)
-    }
-
-    /// The key of each znode with a changed list, followed by that list. A restore may remove it.
-    func changedLists() throws(StateError) -> SpillList {
-        let (view, lists) = (self.view, SpillList(beside: transaction.environment))
-        var last: (id: ACLID, list: [UInt8])?
-        try view.scan(RawSpan(), in: tables.znodes) { key, row throws(StateError) in
-            let record = try StateView.znodeRecord(row)
-            guard record.hasChangedList else { return true }
-            if last?.id != record.acl { last = (record.acl, try view.listToRemember(record.acl)) }
-            try lists.add(key.copiedBytes())
-            try lists.add(last?.list ?? [])
-            return true
+        guard summary.level >= .fifteen, let list = try view.listToRemember(record.acl) else {
+            return
         }
-        return lists
+        let path = RemovedList.hash(key.copiedBytes())
+        try remember(RemovedList(index: entry.index, list: list), at: path)
     }
 
-    /// Remembers those of the `changedLists` whose znodes would no longer have them remembered.
-    mutating func rememberDisplaced(lists: SpillList) throws(StateError) {
-        for position in stride(from: 0, to: lists.count, by: 2) {
-            let key = lists[position]
-            let stored = try row(key.rawSpan, in: tables.znodes)?.copiedBytes() ?? []
-            if (try? ZnodeRecord(decoding: stored.rawSpan))?.hasChangedList == true { continue }
-            try remember(list: lists[position + 1], of: key.rawSpan)
+    /// Adds what a later state of the cluster has remembered since this one.
+    mutating func mergeRemovedLists(of later: borrowing StateView) throws(StateError) {
+        var rows = RowPortions(withPrefix: RemovedList.pathTag, in: later.tables.meta)
+        while let (key, row) = try rows.next(in: later) {
+            guard row.count >= 16, row.rawSpan[word: 8] > summary.clientIndex else { continue }
+            let path = Array(key.dropFirst(RemovedList.pathTag.count))
+            try remember(try later.removedList(in: row), at: path)
         }
     }
 
-    mutating func remember(list: [UInt8], of znode: RawSpan) throws(StateError) {
+    /// - Parameter path: the hash of the znode's key.
+    mutating func remember(_ removed: RemovedList, at path: [UInt8]) throws(StateError) {
         let turn = try view.removedListCount
         let slot = RemovedList.key(ofTurn: turn)
         if let oldest = try view.words(1, of: slot) {
-            let key = RemovedList.key(ofHash: oldest.dropFirst(8))
+            let key = RemovedList.pathTag + oldest.dropFirst(8)
             // A path that was deleted again has moved to a newer slot.
             if let row = try view.words(2, of: key),
                 row.rawSpan[word: 0] == turn &- RemovedList.capacity
             {
+                try releaseList(in: row)
                 try delete(key.rawSpan, in: tables.meta)
             }
         }
-        let hash = RemovedList.hash(znode)
-        try put(RemovedList.key(ofHash: hash), [turn, entry.index], list)
-        try put(slot, [entry.index], hash)
-        try put(RemovedList.turnKey, [turn &+ 1], [])
+        if let former = try view.words(2, of: RemovedList.pathTag + path) {
+            try releaseList(in: former)
+        }
+        let row = Self.row([turn, removed.index], RemovedList.hash(removed.list))
+        let shared = RemovedList.key(ofListIn: row)
+        let users = try view.words(1, of: shared) ?? Self.row([0], [])
+        try put(shared, Self.row([users.rawSpan[word: 0] &+ 1], removed.list))
+        try put(RemovedList.pathTag + path, row)
+        try put(slot, Self.row([removed.index], path))
+        try put(RemovedList.turnKey, Self.row([turn &+ 1], []))
     }
 
-    private mutating func put(_ key: [UInt8], _ numbers: [UInt64], _ rest: [UInt8])
-        throws(StateError)
-    {
+    private mutating func releaseList(in row: [UInt8]) throws(StateError) {
+        let key = RemovedList.key(ofListIn: row)
+        guard let shared = try view.words(1, of: key) else { return }
+        let users = shared.rawSpan[word: 0]
+        if users > 1 { return try put(key, Self.row([users - 1], Array(shared.dropFirst(8)))) }
+        try delete(key.rawSpan, in: tables.meta)
+    }
+
+    private mutating func put(_ key: [UInt8], _ row: [UInt8]) throws(StateError) {
+        try put(key.rawSpan, row.rawSpan, in: tables.meta)
+    }
+
+    private static func row(_ numbers: [UInt64], _ rest: [UInt8]) -> [UInt8] {
         var writer = ByteWriter(reserving: 16 + rest.count)
         for number in numbers { writer.integer(number) }
         writer.append(rest)
-        try put(key.rawSpan, writer.bytes.rawSpan, in: tables.meta)
+        return writer.bytes
     }
 }
