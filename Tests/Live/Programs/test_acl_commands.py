@@ -76,6 +76,40 @@ def test_a_misspelled_rule_is_refused(acl):
     acl("policy update misspelled --rules", rules, code=64)
 
 
+@pytest.mark.parametrize("rules", [
+    'key_prefix "" {\n policy = "read"\nkey_prefix "secret/" { policy = "deny" }\n}',
+    '{"key_prefix": {"": {"policy": "read", "secret/": {"policy": "deny"}}}}',
+    '{"key_prefix": {"": {"policy": "read"}}, "secret/": {"policy": "deny"}}',
+], ids=["hcl", "json-late", "json-early"])
+def test_no_client_stores_a_rule_that_a_wrong_brace_has_switched_off(acl, rules):
+    assert "check the braces" in acl("policy create braces --rules", rules, code=64)
+    assert "check the braces" in acl("policy create braces --force --rules", rules, code=2)
+    acl("policy read braces", code=1)
+
+
+def test_only_the_parameter_makes_the_server_refuse_doubtful_rules(acl):
+    body = {"Name": "doubtful", "Rules": 'key "a" { policy = "read" polciy = "deny" }'}
+    refused, stored = (requests.put(f"{acl.address}/v1/acl/policy?token={ROOT}{query}", json=body, timeout=60)
+                       for query in ("&unless-doubtful", ""))
+    assert (refused.status_code, stored.status_code) == (400, 200) and "polciy" in refused.text
+
+
+@pytest.mark.parametrize("nothing", ["# later\n", "{}", "key_prefix {}"])
+def test_rules_are_not_lost_without_a_copy(acl, nothing):
+    def follow(advice: str) -> None:
+        words = re.search(r"run: roost (.*)", advice)[1].replace("--token TOKEN", f"--token {ROOT}")
+        variables = dict(os.environ, ROOST_HTTP_ADDR=acl.address)
+        subprocess.run(["bash", "-c", f"{binary_of('roost')} {words}"], env=variables, timeout=120, check=True)
+
+    made = acl.json("policy create precious --datacenter dc1 --description", "it's ours", "--rules", APP)
+    assert "add --yes" in acl("policy update precious --rules", nothing, code=1)
+    follow(acl("policy update precious --yes --rules", nothing))
+    follow(acl("policy delete precious"))
+    again = acl.json("policy read precious")
+    acl("policy delete precious")
+    assert all(again[name] == made[name] for name in ("Rules", "Description", "Datacenters"))
+
+
 @pytest.mark.parametrize("kind", ["token", "role"])
 def test_simultaneous_updates_all_take_effect(acl, kind):
     """Each wrote back the whole object that it had read, so a removed right returned."""

@@ -115,6 +115,7 @@ ROUTES = [
       for path in ("/livez", "/livez/", "/readyz", "/readyz/")],
     ("GET", "/v1/acl/tokens", "", f"{READ} policy role authmethod servicename"),
     ("PUT", "/v1/acl/token", "", "unless-deleted"),
+    ("PUT", "/v1/acl/policy", "", "unless-doubtful"),
     ("GET PUT DELETE", "/v1/acl/token/", ACCESSOR, "index wait expanded"),
     ("GET", "/v1/acl/roles", "", "policy"),
     ("GET", "/v1/acl/binding-rules", "", "authmethod"),
@@ -125,7 +126,7 @@ ROUTES = [
     *[("GET", f"/v1/acl/{path}", "", "")
       for path in words("replication policies token/self auth-methods list")],
     *[("PUT", f"/v1/acl/{path}", "", "")
-      for path in words("bootstrap token policy role binding-rule auth-method create update")],
+      for path in words("bootstrap token role binding-rule auth-method create update")],
     *[("POST", f"/v1/acl/{path}", "", "") for path in ("login", "logout", "rules/translate")],
     *[("GET", f"/v1/acl/{path}/", ACCESSOR, "")
       for path in words("policy policy/name role role/name binding-rule auth-method info rules/translate")],

@@ -249,6 +249,17 @@ import Testing
         }
     }
 
+    @Test func `a misplaced rule stays without effect, and is named`() throws {
+        let text = #"key_prefix "" { policy = "read" key "a" { policy = "deny" } }"#
+        let scene = try ConsulScene(records: [
+            token(("Policies", [["ID": two]])),
+            (19, ["ID": two, "Name": "p", "Rules": .text(text)]),
+        ])
+        let rights = try #require(try scene.resolved("secret")).rights
+        #expect(rights.allows(AccessRight(.key, .read, on: "a")))
+        #expect(scene.hasWarning("check the braces"))
+    }
+
     @Test func `a method that is not served keeps its tokens, and is listed`() throws {
         let config: Packed = ["JWKSURL": "https://issuer.example"]
         let scene = try ConsulScene(records: [

@@ -48,6 +48,33 @@ import Testing
     }
 
     @Test(arguments: [
+        #"key_prefix "" { policy = "read" key_prefix "secret/" { policy = "deny" } }"#,
+        #"key_prefix "" { policy = "write" KEY "a" { policy = "read" } }"#,
+        #"key "a" { policy = "read" operator = "deny" }"#,
+        #"key "a" { policy = "read" key_prefx "b" { policy = "deny" } }"#,
+        #"key "a" { policy = "read" sentinel { code = "x" key "b" { policy = "deny" } } }"#,
+        #"service "a" { policy = "write" } intentions = "deny""#,
+        #"namespace "n" { key "a" { policy = "deny" } }"#,
+        #"{"key_prefix": {"": {"policy": "read", "secret/": {"policy": "deny"}}}}"#,
+        #"{"key_prefix": {"": {"policy": "read"}}, "secret/": {"policy": "deny"}}"#,
+        #"{"key": [{"a": [{"policy": "read"}]}], "b": [{"policy": "deny"}]}"#,
+        #"{"key": {"a": {"policy": "read", "node": {"n": {"policy": "deny"}}}}}"#,
+    ])
+    func `a misplaced rule is refused`(text: String) {
+        let error = #expect(throws: PolicyError.self) { try PolicyParser.parse(ByteString(text)) }
+        #expect(error?.description.hasSuffix("check the braces") == true)
+    }
+
+    @Test(arguments: [
+        (#"key "a" { policy = "read" intentions = "deny" }"#, "no effect in a key rule"),
+        (#"key "a" { policy = "read" sentinel { code = "x" } }"#, "no effect in a key rule"),
+        (#"namespace_prefix "" { acl = "read" }"#, "Roost has no namespaces"),
+    ])
+    func `what is ignored gets a warning`(text: String, advice: String) throws {
+        #expect(try PolicyParser(ByteString(text)).warning?.contains(advice) == true)
+    }
+
+    @Test(arguments: [
         (#"key "a" {}"#, #"Invalid key policy: "" for "a" in line 1"#),
         (#"{"key": {"a": "write"}}"#, #"Invalid key policy: "" for "a" in line 1"#),
         (#"key "a" "b" { policy = "write" }"#, "Invalid key policy"),

@@ -1,21 +1,35 @@
 package import Bytes
 package import ConsulACL
 import Settings
-import TextFormats
+package import TextFormats
 
 /// Parses the rules of an ACL policy. As in Consul, the case of keys and levels does not matter,
 /// and unknown keys are ignored. An attribute may be repeated only with the same value, since a
 /// reader could not tell which value applies.
 package struct PolicyParser: Sendable {
+    /// The rules as Consul reads them, which lack the misplaced ones.
     package private(set) var rules: [AccessRule] = []
+    /// The first rule that a wrong brace has put where it is ignored. A new text with one is
+    /// refused, while a policy that Consul has stored keeps its effect.
+    package private(set) var misplacement: PolicyError?
     /// Describes the first rule that is valid, but does not do what its author probably expects.
     package private(set) var warning: String?
     private var nameBytes = 0
     /// The access levels given for resources that have no names, such as `operator`.
     private var settings: [AccessRight.Resource: (word: String, place: SourceValue)] = [:]
 
+    private static let keywords = AccessRight.Resource.allCases.filter { $0 != .intention }.flatMap
+    {
+        $0.hasNames ? [$0.rawValue, "\($0.rawValue)_prefix"] : [$0.rawValue]
+    }
+    /// The blocks of Consul Enterprise that hold rules.
+    package static let scopes = ["namespace", "namespace_prefix", "partition", "partition_prefix"]
+
+    /// The rules of a new text.
     package static func parse(_ text: ByteString) throws(PolicyError) -> [AccessRule] {
-        try PolicyParser(text).rules
+        let parser = try PolicyParser(text)
+        if let error = parser.misplacement { throw error }
+        return parser.rules
     }
 
     package init(_ text: ByteString) throws(PolicyError) {
@@ -82,13 +96,65 @@ package struct PolicyParser: Sendable {
     }
 
     private mutating func ignore(_ member: SourceValue.Member) {
-        guard warning == nil else { return }
-        let known = AccessRight.Resource.allCases.filter { $0 != .intention }.flatMap {
-            $0.hasNames ? [$0.rawValue, "\($0.rawValue)_prefix"] : [$0.rawValue]
-        }
-        let advice = NearestName.find(member.name, in: known).map { "; did you mean \($0)?" } ?? ""
         let keyword = ByteString(member.name).quotedStart
-        warn(at: member, "the unknown rule \(keyword) allows and denies nothing\(advice)")
+        if Self.isLevel(member) || member.value.innerMembers.contains(where: Self.isLevel) {
+            return misplace(member, "outside the block that it belongs to")
+        }
+        if let denial = Self.find(in: member.value, where: Self.isDenyingRule) {
+            return misplace(denial, "inside \(keyword), which is ignored")
+        }
+        guard warning == nil else { return }
+        let advice =
+            Self.scopes.contains(Self.folded(member.name))
+            ? "; Roost has no namespaces or partitions, so move its rules out of it"
+            : NearestName.find(member.name, in: Self.keywords).map { "; did you mean \($0)?" }
+        warn(at: member, "the unknown rule \(keyword) allows and denies nothing\(advice ?? "")")
+    }
+
+    private mutating func ignore(_ member: SourceValue.Member, inRule kind: String) {
+        func isRule(_ inner: SourceValue.Member) -> Bool {
+            Self.keywords.contains(Self.folded(inner.name))
+                || inner.value.innerMembers.contains(where: Self.isLevel)
+        }
+        if let rule = isRule(member) ? member : Self.find(in: member.value, where: isRule) {
+            return misplace(rule, "inside a \(kind) rule")
+        }
+        guard warning == nil else { return }
+        warn(at: member, "\(ByteString(member.name).quotedStart) has no effect in a \(kind) rule")
+    }
+
+    private mutating func misplace(_ member: SourceValue.Member, _ place: String) {
+        guard misplacement == nil else { return }
+        let name = ByteString(member.name).quotedStart
+        let reason = "\(name) stands \(place), and so has no effect; check the braces"
+        misplacement = Self.syntaxError(reason, at: member.position)
+    }
+
+    /// Whether the member has the form of the field that gives a rule its level.
+    private static func isLevel(_ member: SourceValue.Member) -> Bool {
+        guard case .text = member.value.content else { return false }
+        return ["policy", "intentions"].contains(folded(member.name))
+    }
+
+    private static func isDenyingRule(_ member: SourceValue.Member) -> Bool {
+        func denies(_ inner: SourceValue.Member) -> Bool {
+            if case .text(let word) = inner.value.content { folded(word) == "deny" } else { false }
+        }
+        return keywords.contains(folded(member.name))
+            && (denies(member) || find(in: member.value, where: denies) != nil)
+    }
+
+    /// The first member at any depth that passes the test. The parsers limit that depth.
+    private static func find(
+        in value: SourceValue,
+        where test: (SourceValue.Member) -> Bool
+    ) -> SourceValue.Member? {
+        for member in value.innerMembers {
+            if let found = test(member) ? member : find(in: member.value, where: test) {
+                return found
+            }
+        }
+        return nil
     }
 
     private mutating func warn(at member: SourceValue.Member, _ text: String) {
@@ -104,7 +170,11 @@ package struct PolicyParser: Sendable {
         let subject = rule("policy", .deny)
         var fields: [SourceValue.Member] = []
         if case .block(let members) = body.content { fields = members }
-        for field in subject.resource == .service ? ["policy", "intentions"] : ["policy"] {
+        let known = subject.resource == .service ? ["policy", "intentions"] : ["policy"]
+        for member in fields where !known.contains(Self.folded(member.name)) {
+            ignore(member, inRule: kind)
+        }
+        for field in known {
             var found: String?
             var place = body
             for member in fields where Self.folded(member.name) == field {
@@ -195,5 +265,16 @@ package struct PolicyParser: Sendable {
     private static func syntaxError(_ reason: String, at position: TextPosition) -> PolicyError {
         let place = "\(position.line):\(position.column)"
         return PolicyError(description: "Failed to parse ACL rules: At \(place): \(reason)")
+    }
+}
+
+extension SourceValue {
+    /// The members of a block, or of each block in a list; none for other values.
+    package var innerMembers: [Member] {
+        switch content {
+        case .block(let members): members
+        case .list(let elements): elements.flatMap(\.innerMembers)
+        case .text, .number, .flag, .null: []
+        }
     }
 }

@@ -88,6 +88,11 @@ enum PolicyHandler {
         }
         do throws(PolicyError) {
             let parsed = try input.parsedRules.get()
+            if let error = parsed.misplacement { throw error }
+            let erasure = parsed.rules.isEmpty && !isNew ? "this erases all rules" : nil
+            if request.parameters.has("unless-doubtful"), let doubt = parsed.warning ?? erasure {
+                return .respond(.text(400, "Doubtful rules: \(doubt)"))
+            }
             policy.rules = parsed.rules
             if let warning = parsed.warning { loop.warn(["policy \(policy.name): \(warning)"]) }
         } catch {

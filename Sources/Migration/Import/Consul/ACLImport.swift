@@ -65,10 +65,15 @@ extension ConsulImport {
         } else {
             hasOwnPolicies = true
             do throws(DecodeError) {
-                record.definition.rules = try SavedRules.parsed(
+                let parsed = try SavedRules.parsed(
                     record.definition.text,
                     isEnterprise: saved.isEnterprise
                 )
+                record.definition.rules = parsed.rules
+                if let mistake = parsed.misplacement {
+                    let name = record.definition.name
+                    report.warn("policy \(name) has a rule that Consul ignored too. \(mistake)")
+                }
             } catch { close(&record.definition, because: error.text) }
         }
         try store(record, as: "policies")

@@ -7,41 +7,35 @@ internal import TextFormats
 
 /// Parses the ACL rules in a snapshot.
 enum SavedRules {
+    /// The rules that Consul has enforced. Like Consul, it ignores a misplaced one.
     /// - Throws: if the text is invalid, or uses features of Consul Enterprise that would be
     ///   ignored here.
     static func parsed(
         _ text: ByteString,
         isEnterprise: Bool = false
-    ) throws(DecodeError) -> [AccessRule] {
-        let rules: [AccessRule]
-        do throws(PolicyError) { rules = try PolicyParser.parse(text) } catch {
+    ) throws(DecodeError) -> PolicyParser {
+        let parser: PolicyParser
+        do throws(PolicyError) { parser = try PolicyParser(text) } catch {
             throw DecodeError(error.description)
         }
         guard isEnterprise, let source = try? HCLParser.parse(text.text, keepsRepeats: true) else {
-            return rules
+            return parser
         }
-        let scopes = ["namespace", "namespace_prefix", "partition", "partition_prefix"]
-        let top = members(of: source)
-        if let scope = top.first(where: { scopes.contains($0.name.lowercased()) }) {
+        let top = source.innerMembers
+        if let scope = top.first(where: { PolicyParser.scopes.contains($0.name.lowercased()) }) {
             throw DecodeError("it has rules within \(scope.name)")
         }
-        let fields = top.flatMap { members(of: $0.value) }.flatMap { members(of: $0.value) }
+        let fields = top.flatMap(\.value.innerMembers).flatMap(\.value.innerMembers)
         guard !fields.contains(where: { $0.name.lowercased() == "sentinel" }) else {
             throw DecodeError("it has code for Sentinel")
         }
-        return rules
-    }
-
-    private static func members(of value: SourceValue) -> [SourceValue.Member] {
-        value.elements.flatMap { element -> [SourceValue.Member] in
-            if case .block(let members) = element.content { members } else { [] }
-        }
+        return parser
     }
 
     /// Translates a legacy token's rules to today's syntax. In the old syntax each name was a
     /// prefix, and `keyring` and `operator` were the only resources without names (acl/policy.go).
     static func upgraded(_ text: ByteString) throws(DecodeError) -> (ByteString, [AccessRule]) {
-        let rules = try parsed(text).filter { rule in
+        let rules = try parsed(text).rules.filter { rule in
             rule.resource.hasNames ? !rule.isPrefix : [.keyring, .operator].contains(rule.resource)
         }
         .map { AccessRule($0.resource, name: $0.name, isPrefix: true, level: $0.level) }

@@ -50,6 +50,17 @@ struct PolicyDescription: ACLObject {
         return datacenters.joined(separator: ",")
     }
 
+    /// The arguments of `roost` that create this policy.
+    fileprivate var creation: String {
+        var words = ["acl policy create", SoughtName.quoted(name), "--force"]
+        if let description, !description.isEmpty {
+            words.append("--description=\(SoughtName.quoted(lines: description))")
+        }
+        words += (datacenters ?? []).map { "--datacenter=\(SoughtName.quoted($0))" }
+        words.append("--rules \(SoughtName.quoted(lines: rules ?? ""))")
+        return words.joined(separator: " ")
+    }
+
     func show() {
         Self.show(fields: [
             ("ID", id), ("Name", name), ("Description", description ?? ""), ("Datacenters", scope),
@@ -85,7 +96,10 @@ struct RulesArgument: ExpressibleByArgument {
     func text(isForced: Bool) throws(CommandFailure) -> String {
         let text = try read()
         // Errors are left to the server, whose version decides what is valid.
-        if !isForced, let warning = (try? PolicyParser(ByteString(text)))?.warning {
+        guard !isForced, let parsed = try? PolicyParser(ByteString(text)) else { return text }
+        // Consul's servers would store it.
+        if let mistake = parsed.misplacement { throw .usage("\(mistake). Nothing was changed") }
+        if let warning = parsed.warning {
             throw .usage("\(warning); nothing was changed. If you mean this rule, add --force")
         }
         return text
@@ -256,6 +270,9 @@ struct PolicyDelete: ClientCommand {
         commandName: "delete",
         abstract: "Delete a policy; tokens and roles lose its rules.",
         discussion: """
+            Policies have no history, so the command that creates it again is printed to standard \
+            error. Tokens and roles must then link it again.
+
             EXAMPLES
               roost acl policy delete app
             """,
@@ -268,5 +285,10 @@ struct PolicyDelete: ClientCommand {
     func run(with client: ConsulClient) async throws {
         let found = try await client.find(PolicyDescription.self, policy)
         try await client.delete(PolicyDescription.self, id: found.id)
+        Loss.report(
+            "deleted policy '\(found.name)'",
+            "to create it again, without its links from tokens and roles",
+            command: found.creation
+        )
     }
 }

@@ -1,3 +1,5 @@
+import Bytes
+import ConsulProtocol
 import Foundation
 import NIOCore
 import RoostClient
@@ -66,7 +68,9 @@ package struct PolicyErasure {
     /// - Returns: nil if nothing is lost.
     package init?(ofPolicy id: String, named name: String, from old: Fields, to new: Fields) {
         var lost: [(what: String, options: [String])] = []
-        if new.rules?.allSatisfy(\.isWhitespace) == true, let rules = old.rules, !rules.isEmpty {
+        if new.rules.map(Self.lacksRules) == true, let rules = old.rules,
+            !Self.lacksRules(in: rules)
+        {
             lost.append(("all rules", ["--force", "--rules=\(SoughtName.quoted(lines: rules))"]))
         }
         if new.description == "", let text = old.description, !text.isEmpty {
@@ -86,6 +90,10 @@ package struct PolicyErasure {
         guard !lost.isEmpty else { return nil }
         summary = "erased \(lost.map(\.what).joined(separator: " and ")) of policy '\(name)'"
         undo = "acl policy update \(id) \(lost.flatMap(\.options).joined(separator: " "))"
+    }
+
+    private static func lacksRules(in text: String) -> Bool {
+        (try? PolicyParser(ByteString(text)))?.rules.isEmpty == true
     }
 
     /// Call it after the write.
