@@ -155,10 +155,43 @@ def test_a_refused_policy_is_not_called_uncertain_but_a_lost_one_is(guarded, rea
         expect(alert).to_contain_text(text)
         assert doubt not in alert.inner_text()
     page.locator("dialog textarea").fill('# old "x" {\nnode_prefx "" { policy = "read" }\noperator = "read"')
-    reader.sees("without effect: node_prefx.")
-    page.route("**/v1/acl/policy", lambda route: route.fulfill(status=500, body="rpc error: leader timed out"))
+    reader.button("Create").click()
+    expect(alert).to_contain_text("did you mean node_prefix?")
+    page.route("**/v1/acl/policy*", lambda route: route.fulfill(status=500, body="rpc error: leader timed out"))
     reader.button("Create").click()
     expect(alert).to_contain_text(doubt)
+
+
+def test_doubtful_rules_need_a_tick_and_an_edit_undoes_no_later_change(guarded, reader):  # noqa: F811
+    def stored():
+        return json.loads(request(guarded, "GET", "acl/policy/name/shop-read", token=MANAGEMENT))
+
+    def overtaken(route):
+        if route.request.method == "PUT":
+            request(guarded, "PUT", f"acl/policy/{old['ID']}", old | {"Rules": 'acl = "read"'}, MANAGEMENT)
+        route.continue_()
+
+    fill_access(guarded)
+    old, exact = stored(), 'key "secret/" { policy = "deny" }'
+    page = reader.open(guarded, f"access/policies/{old['ID']}")
+    reader.sign_in(MANAGEMENT)
+    reader.button("Edit").click()
+    alert = page.locator("dialog [role=alert]")
+    for rules, text in (("# nothing", "erases all rules"), (exact, "write key_prefix")):
+        page.locator("dialog textarea").fill(rules)
+        reader.button("Save").click()
+        expect(alert).to_contain_text(text)
+    assert stored() == old
+    page.get_by_label("Store these rules all the same").check()
+    confirm(reader, "Save")
+    reader.sees(exact)
+
+    reader.button("Edit").click()
+    page.route("**/v1/acl/policy/*", overtaken)
+    reader.button("Save").click()
+    expect(alert).to_contain_text("somebody has changed this policy")
+    assert stored()["Rules"] == 'acl = "read"'
+    page.unroute_all(behavior="ignoreErrors")
 
 
 def test_a_lag_that_is_not_known_is_no_number(launch, reader):  # noqa: F811

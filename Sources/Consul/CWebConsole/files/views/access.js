@@ -1,6 +1,6 @@
 // Tokens, policies and roles.
 
-import { call, get, ifFound, stored } from '../core/api.js';
+import { call, get, hasStatus, ifFound, stored } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { name, time, visible } from '../core/format.js';
 import { use, useJSON } from '../core/live.js';
@@ -41,9 +41,6 @@ const KINDS = [
 ];
 const BUILT_IN = /^00000000-0000-0000-0000-00000000000[12]$/;
 const EXAMPLE_RULES = 'key_prefix "app/" {\n  policy = "read"\n}\n';
-const RESOURCES = /^((agent|event|key|node|query|service|session)(_prefix)?|acl|keyring|mesh|operator|peering)$/;
-/** A string, a comment, a brace, or the word that begins a rule. */
-const RULE_TOKEN = /"(?:[^"\\\n]|\\.)*"|(?:#|\/\/).*|\/\*[^]*?\*\/|[{}]|[\w-]+(?=\s*["{=])/g;
 const LIFETIMES = { '': 'never', '1h': 'in an hour', '8h': 'in 8 hours', '24h': 'in a day', '720h': 'in 30 days' };
 
 /** The secret of the token that was just created, until the reader leaves its view. */
@@ -116,21 +113,6 @@ function linkChoices(item, member) {
 }
 
 /**
- * As in Consul, the server stores rules for a resource that it does not know, and ignores them.
- * @param {string} rules In HCL; those in JSON have no bare words.
- */
-function typoNotice(rules) {
-  let depth = 0;
-  const unknown = new Set();
-  for (const [word] of rules.matchAll(RULE_TOKEN)) {
-    if (word === '{') depth++;
-    else if (word === '}') depth--;
-    else if (depth === 0 && /^\w/.test(word) && !RESOURCES.test(word.toLowerCase())) unknown.add(word);
-  }
-  return unknown.size > 0 && notice('warning', `Unknown, and so without effect: ${[...unknown].join(', ')}.`);
-}
-
-/**
  * The fields for the identities of a token or a role, and what they make of them. An identity that
  * stays keeps its datacenters.
  * @param {any} item
@@ -193,6 +175,9 @@ function askToWrite({ list, noun }, old) {
   const path = old ? `acl/${noun}/${idOf(old)}` : `acl/${noun}`;
   if (old) delete item.SecretID;
   const identities = noun !== 'policy' && identityForm(item);
+  /** The rules that the server has warned of, and whether the reader means them. */
+  let doubt = { rules: '', isMeant: false, isRaised: false };
+  const isDoubted = () => doubt.isRaised && doubt.rules === item.Rules;
   ask({
     title: `${old ? 'Edit' : 'New'} ${noun}`,
     isWide: noun === 'policy',
@@ -200,19 +185,29 @@ function askToWrite({ list, noun }, old) {
       noun !== 'token' && field('Name', item, 'Name', { required: true }),
       field('Description', item, 'Description'),
       noun === 'policy' ? field('Rules', item, 'Rules', { rows: 12 }) : linkChoices(item, 'Policies'),
-      noun === 'policy' && typoNotice(item.Rules),
+      isDoubted() &&
+        checkbox('Store these rules all the same', doubt.isMeant, (isOn) => {
+          doubt.isMeant = isOn;
+        }),
       noun === 'token' && linkChoices(item, 'Roles'),
       identities && identities.fields(),
       noun === 'token' && !old && expiryField(item),
     ],
     verb: old ? 'Save' : 'Create',
     act: async () => {
-      // These routes have no check-and-set, so this only narrows the race.
-      if (old && (await get(path)).ModifyIndex !== old.ModifyIndex) {
-        throw new Error(`Not saved: somebody has changed this ${noun} meanwhile. Cancel, and look at it again.`);
-      }
+      const rules = item.Rules;
+      const isChecked = rules !== (old && old.Rules) && !(isDoubted() && doubt.isMeant);
+      const query = { cas: old && old.ModifyIndex, 'unless-doubtful': isChecked };
       const body = JSON.stringify({ ...item, ...(identities && identities.members()) });
-      const saved = await call('PUT', path, { body });
+      const saved = await call('PUT', path, { query, body }).catch((error) => {
+        if (hasStatus(error, 409)) {
+          throw new Error(`Not saved: somebody has changed this ${noun} meanwhile. Cancel, and look at it again.`);
+        }
+        if (hasStatus(error, 400) && error.message.startsWith('Doubtful rules')) {
+          doubt = { rules, isMeant: false, isRaised: true };
+        }
+        throw error;
+      });
       if (old) return 'Saved.';
       if (noun === 'token') fresh = { accessor: saved.AccessorID, secret: saved.SecretID };
       go(link('access', `${list}/${idOf(saved)}`));
