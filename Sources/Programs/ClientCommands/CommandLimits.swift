@@ -49,6 +49,8 @@ package enum CommandLimits {
     /// The limit for a batch's names and values, which keeps its JSON below a transaction's default
     /// limit.
     package static let importBatchBytesMax = 256 << 10
+    /// The limit for the names in one question about rights, whose body must be short.
+    static let authorizedNameBytesMax = 32 << 10
     /// The limit for a batch of znodes, in JSON and with their old data.
     static let subtreeBatchBytesMax = 1 << 20
     /// The most levels of znodes in an export, which is parsed recursively.

@@ -101,8 +101,8 @@ def test_a_watch_without_its_flag_does_not_wait_in_silence(server, tmp_path, nam
 
 def test_writes_that_do_less_than_was_meant_say_so(server):
     assert "--recursive deletes them" in error(server, "kv", "delete", "app/", code=0)
-    assert "standard input" in error(server, "kv", "create", "piped", stdin=b"", code=0)
-    assert text(server, "kv", "get", "piped") == ""
+    assert "- for stdin" in error(server, "kv", "create", "piped", stdin=b"x\n", code=64)
+    run(server, "kv", "create", "piped", "")
     assert error(server, "kv", "put", "piped", "", stdin=b"hi\n", code=0) == ""
 
 

@@ -1,6 +1,7 @@
 """`roost kv export` and `import`, beside Consul's commands."""
 
 import base64
+import itertools
 import json
 import os
 import re
@@ -8,6 +9,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+import requests
 from harness.commands import environment, error, objects, put, run, stored, text
 from harness.configured import OnLoopback, acl_settings, binary_of
 from harness.servers import Consul
@@ -54,6 +56,41 @@ def test_keys_go_from_consul_to_roost_and_back_unchanged(consul, name, tmp_path)
             assert run(real, "kv", "export", name).stdout == theirs(real, "export", name) == b"[]\n"
             importing()
             assert theirs(real, "export", name) == original
+    finally:
+        real.discard()
+
+
+@pytest.mark.skipif(not os.path.exists(binary_of("consul")), reason="no consul here")
+@pytest.mark.roost_only
+def test_an_export_from_consul_is_whole_or_fails(tmp_path):
+    """Consul 1.8 filters lists without a word."""
+    def token(rules: str) -> str:
+        name = f"p{next(numbers)}"
+        put(real, f"acl/policy?token={ROOT}", json={"Name": name, "Rules": rules})
+        put(real, f"acl/role?token={ROOT}", json={"Name": name, "Policies": [{"Name": name}]})
+        return put(real, f"acl/token?token={ROOT}", json={"Roles": [{"Name": name}]}).json()["SecretID"]
+
+    numbers, settings = itertools.count(), acl_settings("deny", ROOT)
+    settings["acl"]["enable_key_list_policy"] = False
+    real = OnLoopback("consul", tmp_path, settings)
+    try:
+        real.start()
+        eventually(lambda: requests.put(f"{real.http}/v1/acl/role?token={ROOT}", json={"Name": "r"}, timeout=60).ok, 60)
+        for key in "app/mode", "app/secret/key", "db/password":
+            put(real, f"kv/{key}?token={ROOT}", data="x")
+        reads, writes = (f'key_prefix "app/" {{ policy = "{level}" }}' for level in ("read", "write"))
+        denies, sees_rules = 'key_prefix "app/secret/" { policy = "deny" }', 'acl = "read"'
+        for secret, prefix, count in [
+            (ROOT, "", 3), ("", "", None), (token(writes), "app/", 2), (token(writes), "", None),
+            (token(f"{writes} {denies}"), "app/", None), (token(f"{reads} {denies}"), "app/", None),
+            (token(f"{reads} {sees_rules}"), "app/", 2), (token(f"{reads} {sees_rules}"), "", None),
+            (token(f"{reads} {denies} {sees_rules}"), "app/", None),
+            (token(f'key "app/" {{ policy = "read" }} {sees_rules}'), "app/", None),
+        ]:
+            printed = text(real, "kv", "export", prefix, code=0 if count else 1, CONSUL_HTTP_TOKEN=secret)
+            assert (len(json.loads(printed)) if printed else None) == count
+        data = json.dumps([entry("app/new"), entry("db/new")])
+        assert "'db/new'" in error(real, "kv", "import", "--dry-run", data, code=2, CONSUL_HTTP_TOKEN=token(writes))
     finally:
         real.discard()
 
@@ -125,8 +162,10 @@ def test_an_import_keeps_to_the_servers_limits_and_names_the_key_that_is_denied(
         token = put(server, f"acl/token?token={ROOT}", json={"Policies": [{"ID": policy["ID"]}]}).json()["SecretID"]
         entries = [entry("app/a", b"first"), entry("app/b", bytes(2000), 7), entry("app/a", b"last")]
         run(server, "kv", "import", json.dumps(entries), CONSUL_HTTP_TOKEN=token)
-        said = error(server, "kv", "import", json.dumps([entry("app/c"), entry("z")]), code=2, CONSUL_HTTP_TOKEN=token)
-        assert "importing 'z'" in said and "Permission denied" in said and "0 of 2 keys" in said
+        denied_late = json.dumps([*(entry(f"app/c{number}") for number in range(200)), entry("z")])
+        for options in ([], ["--dry-run"]):
+            said = error(server, "kv", "import", *options, denied_late, code=2, CONSUL_HTTP_TOKEN=token)
+            assert "importing 'z'" in said and "Permission denied" in said and "Nothing was imported" in said
         # This token is not told the limits.
         assert "txn_max_req_len" in error(server, "kv", "import", "--yes", json.dumps([entry("app//d", bytes(2000))]),
                                           code=2, CONSUL_HTTP_TOKEN=token)

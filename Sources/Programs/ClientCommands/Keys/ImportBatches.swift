@@ -46,7 +46,7 @@ final class ImportBatches {
             what: what
         )
         transaction.accepted.insert(413)
-        let response = try await send(transaction)
+        let response = try await client.sendThroughElection(transaction)
         switch response.status {
         case 200:
             writtenCount += entries.count
@@ -68,25 +68,10 @@ final class ImportBatches {
 
     private func put(_ entry: ExportedKey, what: String) async throws {
         let write = APIRequest.putKey(entry.name, value: Data(entry.value), flags: entry.flags)
-        _ = try await send(write.named(what))
+        _ = try await client.sendThroughElection(write.named(what))
         writtenCount += 1
         guard let loss else { return }
         (try? await client.quiet.records(entry.name, isPrefix: false))?.records.forEach(loss.add)
-    }
-
-    /// Sends a request, and retries it during an election. Setting a key twice does no harm.
-    private func send(_ request: APIRequest) async throws -> ConsulClient.Response {
-        var attempts = 0
-        while true {
-            attempts += 1
-            do throws(CommandFailure) { return try await client.send(request) } catch {
-                guard error.isTransient, attempts < CommandLimits.importAttemptsMax else {
-                    throw error
-                }
-                Terminal.printError("\(error); retrying in 1 s")
-            }
-            try await Task.sleep(for: .seconds(1))
-        }
     }
 
     private static func refusal(
@@ -108,9 +93,26 @@ final class ImportBatches {
     }
 }
 
+extension ConsulClient {
+    /// Sends a request that does no harm if it is repeated, and retries it during an election.
+    func sendThroughElection(_ request: APIRequest) async throws -> Response {
+        var attempts = 0
+        while true {
+            attempts += 1
+            do throws(CommandFailure) { return try await send(request) } catch {
+                guard error.isTransient, attempts < CommandLimits.importAttemptsMax else {
+                    throw error
+                }
+                Terminal.printError("\(error); retrying in 1 s")
+            }
+            try await Task.sleep(for: .seconds(1))
+        }
+    }
+}
+
 extension ExportedKey {
     /// The key's exact name. `key.text` would alter a long run of combining marks.
-    fileprivate var name: String { String(decoding: key.bytes, as: UTF8.self) }
+    var name: String { String(decoding: key.bytes, as: UTF8.self) }
 }
 
 extension KeyOperation {

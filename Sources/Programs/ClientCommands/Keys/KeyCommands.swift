@@ -142,7 +142,7 @@ struct KeyCreate: ClientCommand {
         commandName: "create",
         abstract: "Set a key only if it does not exist.",
         discussion: """
-            VALUE is text, @FILE to read a file, or - to read stdin; default: empty.
+            VALUE is text, @FILE to read a file, or - to read stdin. For an empty value, write ''.
 
             Exit code 1: the key exists.
 
@@ -152,11 +152,11 @@ struct KeyCreate: ClientCommand {
     )
 
     @Argument(help: "Key.") var key: String
-    @Argument(help: "Text, @FILE, or - for stdin.") var value: String?
+    @Argument(help: "Text, @FILE, - for stdin, or '' for an empty value.") var value: String
     @OptionGroup var options: ClientOptions
 
     func run(with client: ConsulClient) async throws {
-        let (name, bytes) = (try KeyName(key).exact, try ValueSource.value(ofOptional: value))
+        let (name, bytes) = (try KeyName(key).exact, try ValueSource.value(of: value))
         let write = APIRequest.putKey(name, value: bytes, ifIndex: 0)
         let response = try await client.send(write.named("creating '\(key)'"))
         guard response.text == "true" else {

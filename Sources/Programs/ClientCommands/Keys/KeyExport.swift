@@ -16,7 +16,9 @@ package struct KeyExport: AsyncParsableCommand {
             everything.
 
             Exit code 1: the token may not read all keys under the prefix, or the name of one is \
-            not UTF-8. The output is then no export that an import would take.
+            not UTF-8. The output is then no export that an import would take. Consul before 1.11 \
+            does not say what it hides, so there the token must be able to write these keys, or \
+            to read its own policies.
 
             EXAMPLES
               roost kv export >keys.json
@@ -42,7 +44,7 @@ package struct KeyExport: AsyncParsableCommand {
         // An export may serve as a backup, so a wrong address or ACLs must not empty it silently.
         client.inquiry = client.inquiry ?? Inquiry()
         let response = try await open(client)
-        if let reason = await hidingReason(at: client, mayAsk: mustBeWhole) {
+        if let reason = try await hidingReason(at: client, mayAsk: mustBeWhole) {
             if mustBeWhole { throw CommandFailure.conditionNotMet("\(what) failed: \(reason)") }
             Terminal.printError("warning: \(reason)")
         }
@@ -56,15 +58,20 @@ package struct KeyExport: AsyncParsableCommand {
     }
 
     /// Why the response may lack keys; nil if it has all.
-    private func hidingReason(at client: ConsulClient, mayAsk: Bool) async -> String? {
+    private func hidingReason(at client: ConsulClient, mayAsk: Bool) async throws -> String? {
         guard let evidence = client.inquiry?.evidence else { return nil }
-        guard !evidence.isFiltered else {
-            return "keys that the token may not read are left out; give a token that may read "
-                + "all, or a narrower prefix"
+        guard !evidence.isFiltered else { return KeyRights.filtered }
+        let segment = KeyName(prefix).prefixOfBothForms
+        if mayAsk {
+            let rights = KeyRights(at: client)
+            switch try await rights.ask("read-prefix", on: [segment]) {
+            case .withoutACLs, .given([true]): return nil
+            case .unknown: return try await rights.doubtAboutConsulsList(of: segment)
+            case .given: break
+            }
         }
         guard !client.hasToken else { return nil }
         // Servers do not tell the anonymous token what they leave out, so its rights decide.
-        let segment = KeyName(prefix).prefixOfBothForms
         let question = ["Resource": "key", "Access": "read-prefix", "Segment": segment]
         guard mayAsk, let right = try? await client.quiet.explain(question) else {
             return evidence.deniesByDefault ? ConsulClient.tokenHint : nil

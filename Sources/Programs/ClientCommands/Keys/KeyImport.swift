@@ -9,13 +9,13 @@ struct KeyImport: ClientCommand {
         commandName: "import",
         abstract: "Set the keys of an export, as consul kv import does.",
         discussion: """
-            DATA is @FILE, - for stdin, or the JSON itself, in UTF-8 or UTF-16. All of it is \
-            checked before the first key is set. Existing keys are overwritten, and others stay. \
-            Keys are set in batches: if the server fails or refuses midway, repeat the import. \
-            Values are in base64. The command says how many keys it has overwritten, \
-            and how to undo that. If the server keeps no history, overwriting needs --yes, or \
-            your answer at a terminal. So does data that causes a warning, such as the name \
-            a//b, which clients cannot read, or an entry without its "value".
+            DATA is @FILE, - for stdin, or the JSON itself, in UTF-8 or UTF-16. All of it, and \
+            the right to write each key, is checked before the first key is set. Existing keys \
+            are overwritten, and others stay. Keys are set in batches: if the server fails midway, \
+            repeat the import. Values are in base64. The command says how many keys it has \
+            overwritten, and how to undo that. If the server keeps no history, overwriting needs \
+            --yes, or your answer at a terminal. So does data that causes a warning, such as the \
+            name a//b, which clients cannot read, or an entry without its "value".
 
             Exit code 5: invalid or cut off; 6: not an export. Nothing is imported then.
 
@@ -29,7 +29,7 @@ struct KeyImport: ClientCommand {
 
     @Argument(help: "@FILE, - for stdin, or JSON.") var data: String
     @Option(help: "Put this and a slash before each key.") var prefix: String?
-    @Flag(help: "Only check the data.") var dryRun = false
+    @Flag(help: "Only check the data and the rights.") var dryRun = false
     @Flag(name: [.short, .long], help: "Import despite warnings, and overwrite keys for good.")
     var yes = false
     @OptionGroup var options: ClientOptions
@@ -45,6 +45,7 @@ struct KeyImport: ClientCommand {
         }
         let job = try ImportJob(ImportSource(data), prefix: prefix ?? "", cleansNames: false)
         let (count, hasWarned) = try await job.examine(for: client)
+        try await job.requireRights(at: client)
         if !dryRun, !yes, hasWarned { try Consent.require("Import despite these warnings?") }
         if !dryRun, !yes { try await job.requireUndoOrConsent(at: client.quiet) }
         if !dryRun { try await job.write(count: count, to: client) }
@@ -152,6 +153,36 @@ package struct ImportJob {
                     + (cleansNames ? "" : " without --prefix") + ". Nothing was imported"
             )
         }
+    }
+
+    /// Throws if the token may not write one of the keys. A server that cannot say passes.
+    package func requireRights(at client: ConsulClient) async throws {
+        let rights = KeyRights(at: client)
+        guard try await rights.ask("write-prefix", on: [folder]) == .given([false]) else { return }
+        var (names, byteCount) = ([String](), 0)
+        func check() async throws {
+            defer { (names, byteCount) = ([], 0) }
+            guard !names.isEmpty,
+                case .given(let verdicts) = try await rights.ask("write", on: names),
+                let denied = verdicts.firstIndex(of: false)
+            else { return }
+            throw CommandFailure.refused(
+                status: 403,
+                text: "Permission denied: the token may not write this key. Nothing was imported",
+                what: "importing '\(names[denied])'"
+            )
+        }
+        try await source.forEachEntry(as: "authorized") { given in
+            let entry = try placed(given)
+            if names.count == ConsulLimits.authorizationsMax
+                || byteCount + entry.key.bytes.count > CommandLimits.authorizedNameBytesMax
+            {
+                try await check()
+            }
+            names.append(entry.name)
+            byteCount += entry.key.bytes.count
+        }
+        try await check()
     }
 
     /// Asks for consent if the import overwrites keys, and no history would keep their values.

@@ -31,7 +31,7 @@ package enum ValueSource {
         )
     }
 
-    /// The value of a new key or znode. Without an argument it is empty, whatever is piped in.
+    /// The value of a new znode. Without an argument it is empty, whatever is piped in.
     static func value(ofOptional argument: String?) throws(CommandFailure) -> Data {
         if argument == nil, StandardInput.isRedirected {
             Terminal.printError("the value is empty; to read it from standard input, add -")

@@ -223,6 +223,7 @@ enum ConsulKeys {
             return (job, try await job.check(for: client))
         }
         try await call.perform(or: "Error! Failed writing data") {
+            try await job.requireRights(at: $0)
             try await job.write(count: count, to: $0)
         }
         try await job.source.forEachEntry(as: "listed") {
