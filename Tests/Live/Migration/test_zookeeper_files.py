@@ -1,5 +1,6 @@
 """A directory of the real ZooKeeper is imported, served, exported and imported again."""
 
+import shutil
 import subprocess
 
 import pytest
@@ -56,6 +57,20 @@ def test_clients_go_on_after_an_import_and_after_an_export(serve, tmp_path):
     again = serve(tmp_path / "out", "--force")
     assert history.differences(expected, history.tree(again.zookeeper)) == []
     assert resumes(again, new.id, new.password)
+
+
+def test_the_files_of_a_running_server_need_force_except_in_a_dry_run(tmp_path):
+    def attempt(*words):
+        command = [ensemble.binary(), "import", "zookeeper", tmp_path / "old", "--data-dir", tmp_path / "new", *words]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+        return done.returncode, "still running" in done.stderr
+
+    shutil.copytree(SOURCE, tmp_path / "old")
+    newest = max((tmp_path / "old/version-2").glob("log.*"))
+    with newest.open("rb"):
+        assert attempt("--dry-run") == (0, False)
+    with newest.open("ab"):
+        assert [attempt(), attempt("--dry-run"), attempt("--force")] == [(6, True), (0, True), (0, True)]
 
 
 def test_an_export_counts_the_sessions_with_random_passwords(serve, tmp_path):

@@ -84,14 +84,26 @@ import Testing
         #expect(throws: ImportError.self) { try scene.imported(logDirectory: older.path) }
     }
 
-    @Test func `a server that writes during the import is warned of`() throws {
+    @Test func `the file of a snapshot needs its logs, or force`() throws {
+        let scene = try ZooKeeperScene(recorded: "3.9-ensemble")
+        let file = "\(scene.files)/\(try scene.names(.snapshot)[1])"
+        #expect(scene.refusal(from: file).contains("lacks all later writes"))
+        #expect(try scene.imported(from: file, isForced: true).lines != scene.expectedLines)
+        #expect(
+            try scene.imported(from: file, logDirectory: scene.path).lines == scene.expectedLines
+        )
+    }
+
+    @Test func `a server that writes during the import is refused`() throws {
         let scene = try ZooKeeperScene(recorded: "3.9-ensemble")
         let log = "\(scene.files)/\(try scene.names(.log)[2])"
-        let imported = try scene.imported { _, _, _ in
-            let time = Date(timeIntervalSince1970: 1)
-            try? FileManager.default.setAttributes([.modificationDate: time], ofItemAtPath: log)
+        let error = #expect(throws: ImportError.self) {
+            try scene.imported { _, _, _ in
+                let time = Date(timeIntervalSince1970: 1)
+                try? FileManager.default.setAttributes([.modificationDate: time], ofItemAtPath: log)
+            }
         }
-        #expect(imported.report.warnings.contains { $0.contains("still running") })
+        #expect(error?.description.contains("still running") == true)
     }
 
     @Test func `a tree that differs from the digest is refused unless forced`() throws {

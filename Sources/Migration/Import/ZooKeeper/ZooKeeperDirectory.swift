@@ -44,10 +44,9 @@ struct ZooKeeperDirectory {
             snapshots = try Self.files(.snapshot, in: path).reversed()
             epoch = try Self.epoch(in: path)
         }
-        let beside = isSingleFile ? [] : try Self.files(.log, in: path)
         guard let logDirectory else {
             logPath = isSingleFile ? nil : path
-            logs = beside
+            logs = isSingleFile ? [] : try Self.files(.log, in: path)
             passedLog = nil
             return
         }
@@ -55,7 +54,33 @@ struct ZooKeeperDirectory {
         logPath = named
         logs = try Self.files(.log, in: named)
         let newest = logs.last?.zxid ?? 0
-        passedLog = beside.last { $0.zxid > newest }
+        let folder =
+            isSingleFile ? URL(fileURLWithPath: path).deletingLastPathComponent().path : path
+        passedLog = try Self.files(.log, in: folder).last { $0.zxid > newest }
+    }
+
+    /// Whether a process has the newest log open for writing, as a server has from its first write
+    /// on. Only the processes that this user may inspect are seen.
+    var hasWriter: Bool {
+        guard let log = logs.last, let own = try? FileSystem.status(log.path) else { return false }
+        let files = FileManager.default
+        let links = ((try? FileSystem.list("/proc")) ?? []).lazy.filter { Int($0) != nil }.flatMap {
+            process in
+            ((try? FileSystem.list("/proc/\(process)/fd")) ?? []).map {
+                "/proc/\(process)/fd/\($0)"
+            }
+        }
+        return links.contains { link in
+            // The name goes first, because the status of a file on a dead mount never arrives.
+            guard (try? files.destinationOfSymbolicLink(atPath: link))?.hasSuffix(log.name) == true,
+                let open = try? FileSystem.status(link),
+                (open.device, open.inode) == (own.device, own.inode),
+                // The link's own mode is that in which the file was opened.
+                let mode = (try? files.attributesOfItem(atPath: link))?[.posixPermissions]
+                    as? NSNumber
+            else { return false }
+            return mode.intValue & 0o200 != 0
+        }
     }
 
     /// Whether a server has written to the logs since they were listed.

@@ -17,6 +17,8 @@ package struct ZooKeeperImport {
     /// Whether the snapshot was uploaded for a restore. It then counts as complete, whatever its
     /// name.
     private var isUpload = false
+    /// Whether nothing is kept, so that a running server loses no write.
+    private var isDryRun = false
 
     /// The snapshot that was loaded; nil if the tree begins empty.
     private var snapshot: DataFile?
@@ -37,12 +39,14 @@ package struct ZooKeeperImport {
     /// - Parameters:
     ///   - path: `dataDir`, its `version-2`, or one snapshot.
     ///   - logDirectory: `dataLogDir`, if the logs are not beside the snapshots.
-    ///   - isForced: whether a wrong digest, or logs that end too early, only cause a warning.
+    ///   - isForced: whether a wrong digest, or logs that are missing, end too early or still
+    ///     grow, only cause a warning.
     package static func fill(
         _ job: ImportJob,
         from path: String,
         logDirectory: String? = nil,
         isForced: Bool = false,
+        isDryRun: Bool = false,
         isUpload: Bool = false
     ) throws(ImportError) -> ImportReport {
         do {
@@ -52,7 +56,7 @@ package struct ZooKeeperImport {
                 isForced: isForced,
                 tree: try ImportedTree(job.state)
             )
-            run.isUpload = isUpload
+            (run.isUpload, run.isDryRun) = (isUpload, isDryRun)
             return try run.run()
         } catch { throw ImportError(any: error, path: path) }
     }
@@ -90,21 +94,28 @@ package struct ZooKeeperImport {
                 : "it has logs and no snapshot, and --log-dir has no logs; swap the two"
             throw SourceError(.foreign, path: directory.path, offset: nil, reason: reason)
         }
-        try checkHasLogs()
+        let isRunning = directory.hasWriter
+        if isRunning { try refuseRunningServer() }
+        if !directory.isSingleFile { try checkHasLogs() }
         for file in directory.snapshots where snapshot == nil { try load(file) }
         if snapshot == nil { try checkLogsAreComplete() }
+        // A file that is no snapshot has a better error by now.
+        if directory.isSingleFile, !isUpload { try checkHasLogs() }
         try tree.addOwnZnodes()
         compareSnapshotDigest()
         try replayLogs()
         try checkEnd()
         try finishTree()
-        if try directory.hasChanged() {
-            report.warn(
-                "ZooKeeper is still running on \(directory.path): its writes after "
-                    + "\(Zxid.text(zxid)) are missing; for the move, stop it and import again"
-            )
-        }
+        if !isRunning, try directory.hasChanged() { try refuseRunningServer() }
         return try describe()
+    }
+
+    private mutating func refuseRunningServer() throws(ImportError) {
+        let reason =
+            "ZooKeeper is still running here, so its later writes will be missing; for the move, "
+            + "stop it first"
+        if isDryRun { return report.warn("\(directory.path): \(reason)") }
+        try refuseUnlessForced(.refused(path: directory.path, reason: reason))
     }
 
     // MARK: The snapshot
@@ -143,10 +154,13 @@ package struct ZooKeeperImport {
             let reason = "is newer than all logs of --log-dir; correct that flag, or leave it out"
             try refuseUnlessForced(.refused(path: passed.path, reason: reason))
         }
-        guard directory.logs.isEmpty, !directory.isSingleFile else { return }
+        guard directory.logs.isEmpty else { return }
         let text =
-            "no transaction logs, so all writes after the newest snapshot are missing; if "
-            + "zoo.cfg sets dataLogDir, name it with --log-dir"
+            directory.isSingleFile
+            ? "a snapshot lacks all later writes, which are in the transaction logs; name "
+                + "ZooKeeper's dataDir instead of this file, or the logs with --log-dir"
+            : "no transaction logs, so all writes after the newest snapshot are missing; if "
+                + "zoo.cfg sets dataLogDir, name it with --log-dir"
         try refuseUnlessForced(.refused(path: directory.path, reason: text))
     }
 

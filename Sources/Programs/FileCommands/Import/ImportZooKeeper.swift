@@ -11,7 +11,9 @@ struct ImportZooKeeper: ParsableCommand {
         discussion: """
             Reads the newest valid snapshot and the transaction logs after it, of ZooKeeper 3.4 to \
             3.9, and changes none of them. Stop ZooKeeper first, and take the files of the server \
-            that was the leader. Run this as the user of Roost's server.
+            that was the leader. Run this as the user of Roost's server. A snapshot without \
+            logs, or the directory of a running server, lacks writes and needs --force. A dry run \
+            may read a running server's.
 
             Znodes keep their stats, access lists and sequence counters. Clients that reach Roost \
             in time keep their sessions and ephemeral znodes. Start the node with `roost server \
@@ -26,7 +28,7 @@ struct ImportZooKeeper: ParsableCommand {
 
     @Argument(help: "ZooKeeper's dataDir, its version-2, or one snapshot.") var directory: String
     @Option(help: "ZooKeeper's dataLogDir, if zoo.cfg sets one.") var logDir: String?
-    @Flag(help: "Only warn if the digest differs, or logs are missing or cut off.")
+    @Flag(help: "Only warn if the digest differs, or logs are missing, cut off or growing.")
     var force = false
     @OptionGroup var target: ImportTarget
 
@@ -52,7 +54,13 @@ struct ImportZooKeeper: ParsableCommand {
         }
         let logs = logDir.map { [$0] } ?? []
         try target.perform(.zookeeper, from: directory, and: logs) { job throws(ImportError) in
-            try ZooKeeperImport.fill(job, from: directory, logDirectory: logDir, isForced: force)
+            try ZooKeeperImport.fill(
+                job,
+                from: directory,
+                logDirectory: logDir,
+                isForced: force,
+                isDryRun: target.dryRun
+            )
         }
     }
 }
