@@ -1,5 +1,6 @@
 internal import Platform
 internal import RaftStore
+internal import StateMachine
 
 package struct ImportOptions: Sendable {
     /// The file or directory that is read.
@@ -11,6 +12,10 @@ package struct ImportOptions: Sendable {
     package var isDryRun = false
     /// The lowest index at which the new log may begin.
     package var firstIndex: UInt64 = 1
+    /// Whether an `OldBackup` loses its sessions, and begins with a minute without locks.
+    package var delaysLocks = true
+    /// The date, by which a snapshot's age is judged.
+    package var nowMilliseconds = wallMilliseconds()
 
     package init(source: String, dataDirectory: String?) {
         self.source = source
@@ -72,6 +77,7 @@ package enum DataImport {
 
     private static func converted(_ error: any Error) -> ImportError {
         if let error = error as? SnapshotError { return .store(StoreError(error)) }
+        if let error = error as? StateError { return .state(error) }
         return error as? ImportError ?? .store(error as? StoreError ?? .system("\(error)"))
     }
 
@@ -86,12 +92,13 @@ package enum DataImport {
         let base = earlier == nil ? try directory.verifiedState() : nil
         let scratch = try ScratchState(at: directory.scratchPath, copyOf: base)
         let indexMin = max(directory.index + 1, max(options.firstIndex, 1) - 1)
-        let report = try scratch.fill(
+        var report = try scratch.fill(
             from: options.source,
             indexMin: indexMin,
             progress: progress,
             fill
         )
+        try OldBackup(report, options)?.protect(scratch, noting: &report)
         if let earlier {
             guard earlier.fingerprint == report.fingerprint,
                 options.firstIndex <= directory.index + 1
@@ -126,12 +133,13 @@ package enum DataImport {
         let path = try FileSystem.makeTemporaryDirectory("roost-import")
         let outcome = Result {
             let scratch = try ScratchState(at: path)
-            let report = try scratch.fill(
+            var report = try scratch.fill(
                 from: options.source,
                 indexMin: max(options.firstIndex, 2) - 1,
                 progress: progress,
                 fill
             )
+            try OldBackup(report, options)?.protect(scratch, noting: &report)
             return ImportResult(
                 outcome: .dryRun,
                 report: report,

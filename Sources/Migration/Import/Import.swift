@@ -42,6 +42,10 @@ package enum ImportKind: String, Sendable {
 package enum ImportLimits {
     /// The highest index of an import, the same as for a new cluster's `--first-index`.
     package static let indexMax: UInt64 = 1 << 62
+    /// The highest age at which a snapshot of Consul counts as its final state.
+    static let finalStateMillisecondsMax: UInt64 = 3_600_000
+    /// The most sessions that one transaction ends.
+    static let endedAtOnceMax = 1_000
     static let warningsMax = 100
     /// The most broken references that an error lists.
     static let flawsMax = 20

@@ -27,6 +27,9 @@ package struct ImportReport: Equatable, Sendable {
     package var lastIndex: UInt64 = 0
     /// The last zxid of ZooKeeper's files; see `ZooKeeperPosition`.
     var lastZxid: UInt64?
+    /// When Consul saved the snapshot, in milliseconds since 1970, or 0 if it does not say. It is
+    /// nil where the age does not matter; see `OldBackup`.
+    var savedMilliseconds: Int64?
     /// Facts about the input, such as its version and last index.
     package var source: [Fact] = []
     /// The flags with which the servers must be started.

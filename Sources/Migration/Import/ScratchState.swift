@@ -31,6 +31,8 @@ package final class ScratchState {
     private let state: StateImport
     private let claimRoom: RoomClaim?
     private let release: MapRelease
+    /// What goes on with the state after it was filled.
+    private var machine: Machine?
 
     package let environment: Environment
 
@@ -62,8 +64,16 @@ package final class ScratchState {
     }
 
     /// The index of the last entry.
-    package var index: UInt64 { state.summary.appliedIndex }
-    var format: Int { state.summary.format }
+    package var index: UInt64 { summary.appliedIndex }
+    var format: Int { summary.format }
+    private var summary: StateSummary { machine?.summary ?? state.summary }
+
+    /// Opens the filled state for entries. It cannot be filled again afterwards.
+    func openMachine() throws(StateError) -> Machine {
+        let opened = try Machine(environment: environment, tables: tables)
+        machine = opened
+        return opened
+    }
 
     /// Runs `body`, commits, and checks the file and the references between the records.
     /// - Parameters:

@@ -9,6 +9,7 @@ from harness import consul_scene
 import pytest
 from harness.configured import binary_of
 from harness.consul_scene import AMBIGUOUS, APP, LEGACY, MANAGEMENT, RECORDED, ROOST_ACLS, ImportedServer, ask, demand
+from harness.moving import history
 from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
 from harness.servers import Roost
@@ -45,7 +46,8 @@ def serve(tmp_path):
 
 def test_a_server_goes_on_with_keys_locks_and_tokens(serve, tmp_path):
     data = tmp_path / "new"
-    report = json.loads(roost_import("consul", SNAPSHOT, "--data-dir", data, "--json").stdout)
+    final = consul_scene.dated(SNAPSHOT, tmp_path / "move.snap")
+    report = json.loads(roost_import("consul", final, "--data-dir", data, "--json").stdout)
     assert report["imported"]["keys"] == 11
     assert "intentions" in [row["kind"] for row in report["leftOut"]]
     for flags in ([], ["--acl-enabled=true"]):
@@ -62,6 +64,40 @@ def test_a_server_goes_on_with_keys_locks_and_tokens(serve, tmp_path):
     assert demand(server, "GET", "kv/locks/server")[0]["ModifyIndex"] > int(report["source"]["index"])
     server.stop()
     assert "belongs to a server" in roost_import("consul", SNAPSHOT, "--data-dir", data, code=4).stderr
+
+
+@pytest.mark.parametrize(("age", "said"), [(3_000, None), (-600, None), (3_700, "over an hour old"),
+                                           (-7_200, "ahead of this machine's clock"), (None, "does not say when")])
+def test_only_a_snapshot_of_the_last_hour_is_a_final_state(tmp_path, age, said):
+    file = consul_scene.dated(SNAPSHOT, tmp_path / "a.snap", age)
+    report = json.loads(roost_import("consul", file, "--dry-run", "--json").stdout)
+    assert (report["imported"]["sessions"] == 0, report["firstIndex"] > 10**9) == (bool(said), bool(said))
+    assert not said or any(said in line and "--no-lock-delay" in line for line in report["warnings"])
+    rehearsal = json.loads(roost_import("consul", file, "--dry-run", "--json", "--rehearsal").stdout)
+    assert rehearsal["imported"]["sessions"] > 0
+
+
+@pytest.mark.parametrize("flags", [[], ["--no-lock-delay"]], ids=["protected", "at-once"])
+def test_an_old_backup_gives_no_lock_a_second_holder(serve, tmp_path, flags):
+    """A lock that Consul had granted after the backup was granted again at once, with a lower fence."""
+    data, file = tmp_path / "new", consul_scene.dated(SNAPSHOT, tmp_path / "monday.snap", 86_400)
+    roost_import("consul", file, "--data-dir", data, *flags)
+    other = [] if flags else ["--no-lock-delay"]
+    assert "another import" in roost_import("consul", file, "--data-dir", data, *other, code=4).stderr
+    server = serve(data, *ROOST_ACLS)
+    assert ("Session" in demand(server, "GET", "kv/locks/server")[0]) == bool(flags)
+    eventually(lambda: demand(server, "GET", "health/service/consul?passing"), 60, "the server has its node")
+    session = demand(server, "PUT", "session/create", {})["ID"]
+    assert demand(server, "PUT", f"kv/later/lock?acquire={session}", b"") is bool(flags)
+    assert 10**9 < demand(server, "GET", f"session/info/{session}")[0]["CreateIndex"] < 10**14
+
+
+def test_an_old_backup_of_consul_ends_no_session_of_zookeeper(serve, tmp_path):
+    roost_import("zookeeper", ZOOKEEPER, "--data-dir", tmp_path / "new")
+    roost_import("consul", consul_scene.dated(SNAPSHOT, tmp_path / "a.snap", 86_400), "--data-dir", tmp_path / "new")
+    number, password = (ZOOKEEPER / "session.txt").read_text().split()
+    address = serve(tmp_path / "new", *ROOST_ACLS).zookeeper
+    assert history.connect(address, session=int(number), password=bytes.fromhex(password)).id == int(number)
 
 
 def test_a_failed_import_leaves_nothing_and_an_interrupted_one_is_repeated(tmp_path):
@@ -114,7 +150,7 @@ def test_only_a_change_of_consuls_files_outdates_the_import(serve, tmp_path, nam
 
 
 def test_both_imports_go_into_one_cluster_and_verify_finds_each_change(serve, tmp_path):
-    imports = [("consul", SNAPSHOT), ("zookeeper", ZOOKEEPER)]
+    imports = [("consul", consul_scene.dated(SNAPSHOT, tmp_path / "move.snap")), ("zookeeper", ZOOKEEPER)]
     for name, order in (("a", imports), ("b", imports[::-1])):
         for words in order:
             roost_import(*words, "--data-dir", tmp_path / name)

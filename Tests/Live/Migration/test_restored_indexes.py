@@ -10,7 +10,7 @@ from kazoo.client import KazooClient
 
 from harness.common.audit import ACLS, ROOT, ask
 from harness.common.backup import roost, save
-from harness.consul_scene import MANAGEMENT, RECORDED, ROOST_ACLS, ImportedServer
+from harness.consul_scene import MANAGEMENT, RECORDED, ROOST_ACLS, ImportedServer, dated
 
 pytestmark = pytest.mark.roost_only
 
@@ -146,7 +146,8 @@ def test_a_query_of_the_catalog_waits_after_a_change_that_it_does_not_show(launc
 
 
 def test_queries_wait_at_the_indexes_that_an_import_keeps(launch, tmp_path):
-    report = roost(launch(), "import", "consul", RECORDED / "1.8.7.snap", "--data-dir", tmp_path / "new", "--json")
+    final = dated(RECORDED / "1.8.7.snap", tmp_path / "move.snap")
+    report = roost(launch(), "import", "consul", final, "--data-dir", tmp_path / "new", "--json")
     server = ImportedServer(tmp_path / "server", data=tmp_path / "new", arguments=ROOST_ACLS).start()
     try:
         paths = ["kv/app/mode", "session/list", "health/service/db", "acl/roles", "acl/auth-methods", "query"]

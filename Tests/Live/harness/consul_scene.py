@@ -5,9 +5,13 @@
 With --record its snapshot replaces the one in Recorded/consul. CONSUL_BIN names another version of Consul.
 """
 
+import hashlib
+import io
 import json
 import os
 import subprocess
+import tarfile
+import time
 from pathlib import Path
 
 import requests
@@ -29,6 +33,21 @@ ACLS = {"enabled": True, "default_policy": "deny"}
 def version() -> str:
     printed = subprocess.run([BINARY, "version"], capture_output=True, text=True, check=True, timeout=60).stdout
     return printed.split()[1].lstrip("v")
+
+
+def dated(snapshot: Path, target: Path, age_seconds: int | None = 0) -> Path:
+    """Writes a copy that was saved so long ago; with None, one whose ID has no time."""
+    with tarfile.open(snapshot) as archive:
+        files = {name: archive.extractfile(name).read() for name in ("meta.json", "state.bin")}
+    saved = "undated" if age_seconds is None else f"2-1-{int(time.time() - age_seconds) * 1000}"
+    files["meta.json"] = json.dumps({**json.loads(files["meta.json"]), "ID": saved}).encode()
+    sums = "".join(f"{hashlib.sha256(content).hexdigest()}  {name}\n" for name, content in files.items())
+    with tarfile.open(target, "w:gz", format=tarfile.USTAR_FORMAT) as archive:
+        for name, content in {**files, "SHA256SUMS": sums.encode()}.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(content)
+            archive.addfile(member, io.BytesIO(content))
+    return target
 
 
 def ask(server: Server, method: str, path: str, body: object = None, token: str = MANAGEMENT) -> requests.Response:

@@ -93,6 +93,8 @@ package final class ConsulImport {
         if isRehearsal {
             report.source.append(.init("purpose", "rehearsal"))
             report.warn("in a rehearsal no session or check expires; do not move to this directory")
+        } else {
+            report.savedMilliseconds = archive.timeMilliseconds
         }
         return report
     }

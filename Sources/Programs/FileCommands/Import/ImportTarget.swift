@@ -39,6 +39,7 @@ struct ImportTarget: ParsableArguments {
         _ kind: ImportKind,
         from source: String,
         and others: [String] = [],
+        delaysLocks: Bool = true,
         fill: DataImport.Fill
     ) throws {
         for read in [source] + others where changes(read) {
@@ -49,6 +50,7 @@ struct ImportTarget: ParsableArguments {
         options.name = name
         options.isDryRun = dryRun
         options.firstIndex = firstIndex
+        options.delaysLocks = delaysLocks
         let progress = StepProgress()
         let result: ImportResult
         do throws(ImportError) {
