@@ -177,6 +177,8 @@ public struct ConsulLimits: Sendable {
     /// The most names that are listed when an undo or rewind is refused, and the most writers that
     /// a rewind names.
     public static let reversalNamesMax = 100
+    /// The most indexes, or ranges of them, that one undo takes.
+    public static let undoRangesMax = 1_000
     /// For this long after a write, a rewind takes an HTTP client to be still running.
     public static let liveWriterMilliseconds: Int64 = 3_600_000
     /// How often a reader asks for history that is being fetched from peers.

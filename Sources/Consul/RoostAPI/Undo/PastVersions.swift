@@ -73,7 +73,7 @@ struct PastVersions {
         self.limits = limits
         (isUndo, isOnlyMissing) = (request.isUndo, request.isOnlyMissing)
         switch request.scope {
-        case .entry(let index): try gather(entry: index, in: view)
+        case .entry(let entries): try gather(entries, in: view)
         case .selection(let selector, let moment): try gather(selector, since: moment, in: view)
         case .excerpt(let selector, let body):
             kind = selector.kind
@@ -137,25 +137,42 @@ struct PastVersions {
         }
     }
 
-    private mutating func gather(entry index: UInt64, in view: borrowing StateView) throws {
-        target = try Self.existing(index, in: view) - 1
-        var (hasChanges, hasServices) = (false, false)
+    private mutating func gather(_ entries: EntryRanges, in view: borrowing StateView) throws {
+        _ = try Self.existing(entries.last, in: view)
+        target = entries.first - 1
+        var (kinds, firstChanges) = (Set<ChangeKind>(), [ByteString: UInt64]())
         let walk = self.walk
-        isOfLists = try walk.hasOnlyLists(after: target, through: index, of: nil, in: view)
-        try walk.forEachChange(after: target, through: index, concerning: nil, in: view) {
-            (change: borrowing ChangeView) in
-            if change.kind == .service { return hasServices = true }
-            (kind, hasChanges) = (change.kind, true)
-            if kind == .key { try rights.requireWriting(key: ByteString(copying: change.name)) }
-            if kind == .znode, user == nil { user = try rights.znodeUser(forLists: isOfLists) }
-            try add(change)
+        isOfLists = true
+        for range in entries.ranges where isOfLists {
+            let (start, end) = (range.lowerBound - 1, range.upperBound)
+            isOfLists = try walk.hasOnlyLists(after: start, through: end, of: nil, in: view)
         }
-        guard hasChanges else {
-            throw Response.text(404, "entry \(index) changed no key and no znode")
+        for range in entries.ranges {
+            let (start, end) = (range.lowerBound - 1, range.upperBound)
+            try walk.forEachChange(after: start, through: end, concerning: nil, in: view) {
+                (change: borrowing ChangeView) in
+                kinds.insert(change.kind)
+                if change.kind == .service { return }
+                guard !kinds.isSuperset(of: [.key, .znode]) else {
+                    throw Response.text(400, "keys and znodes must be undone separately")
+                }
+                kind = change.kind
+                let name = ByteString(copying: change.name)
+                if kind == .key { try rights.requireWriting(key: name) }
+                if kind == .znode, user == nil { user = try rights.znodeUser(forLists: isOfLists) }
+                if change.index > entries.first, byName[name] == nil {
+                    firstChanges[name] = change.index
+                }
+                try add(change)
+                if byName[name] == nil { firstChanges[name] = nil }
+            }
         }
-        guard !hasServices else {
+        guard !kinds.isSubset(of: [.service]) else {
+            throw Response.text(404, "\(entries.name) changed no key and no znode")
+        }
+        guard !kinds.contains(.service) else {
             let advice = "which cannot be undone; rewind its keys"
-            throw Response.text(400, "entry \(index) also changed services, \(advice)")
+            throw Response.text(400, "\(entries.name) also changed services, \(advice)")
         }
         try requireReadingToday(in: view) { _ in true }
         if isOnlyMissing { byName = byName.filter { $1.isGone } }
@@ -164,7 +181,7 @@ struct PastVersions {
                 outerSequences[parent] = 0
             }
         }
-        try refuseChanges(after: index, in: view)
+        try refuseChanges(besides: entries, since: firstChanges, in: view)
     }
 
     /// Throws unless the current access lists let the client read the znodes and their ancestors.
@@ -194,7 +211,13 @@ struct PastVersions {
     }
 
     /// An undo must not take back what others have done since.
-    private mutating func refuseChanges(after index: UInt64, in view: borrowing StateView) throws {
+    /// - Parameter firstChanges: for a name that the first entry left alone, the one that changed it.
+    private mutating func refuseChanges(
+        besides entries: EntryRanges,
+        since firstChanges: [ByteString: UInt64],
+        in view: borrowing StateView
+    ) throws {
+        let index = entries.first
         let selector = Self.selector(covering: byName.keys, of: kind)
         // Seeing a name needs the right to list its parent, even if the parent was deleted since.
         let above = user?.isManagement == false ? ZnodePaths.ancestors(of: byName.keys) : []
@@ -203,10 +226,14 @@ struct PastVersions {
         let (walk, end) = (self.walk, try view.summary.clientIndex)
         try walk.forEachChange(after: index, through: end, concerning: selector, in: view) {
             (change: borrowing ChangeView) in
-            guard change.kind == kind else { return }
+            guard change.kind == kind, !entries.contains(change.index) else { return }
             let name = ByteString(copying: change.name)
             if above.contains(name) { try user?.requireReading(by: try change.accessList()) }
             guard let past = byName[name] else { return try noteOuter(change) }
+            if change.index < past.changedAt {
+                if change.index > firstChanges[name] ?? index { changed.insert(name) }
+                return
+            }
             if deleted.contains(name) {
                 // What a session owned is not brought back, so its client is free to have created
                 // it again.

@@ -216,6 +216,12 @@ struct ReversalPlan {
         if step.aspects == .list, step.past.accessList == nil {
             return "the history no longer has its old access list"
         }
+        // The undo of an import takes its quotas back too.
+        if request.isUndo, kind == .znode, step.action != .create,
+            (step.name.bytes + "/".utf8).starts(with: "/zookeeper/quota/".utf8)
+        {
+            return nil
+        }
         return Self.reasonNotToReturn(step.name, of: kind, wasOfSession: step.past.isOfSession)
     }
 

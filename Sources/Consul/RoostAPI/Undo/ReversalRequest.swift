@@ -18,8 +18,8 @@ struct ReversalRequest: Sendable {
     }
 
     enum Scope: Sendable {
-        /// Undo the changes of this entry.
-        case entry(UInt64)
+        /// Undo the changes of one entry, or of several.
+        case entry(EntryRanges)
         /// Rewind all that the selector matches to a moment.
         case selection(ChangeSelector, to: PastPoint)
         /// Rewind the selection to the `Excerpt` of a backup, which is decoded after rights are
@@ -48,10 +48,15 @@ struct ReversalRequest: Sendable {
         for name in ["key", "prefix", "znode", "service", "to"] where request.parameters.has(name) {
             throw Response.text(400, "an undo is of a whole entry, and takes no ?\(name)=")
         }
-        guard let index = UInt64(request.parameters.first("entry")), index > 0 else {
-            throw Response.text(400, "invalid ?entry=: must be the Index of a change in history")
+        guard let entries = EntryRanges(request.parameters.first("entry")) else {
+            let several =
+                "or up to \(ConsulLimits.undoRangesMax) distinct ones and ranges: 42-45,48"
+            throw Response.text(
+                400,
+                "invalid ?entry=: must be the Index of a change in history, \(several)"
+            )
         }
-        return try Self(.entry(index), request, limits: loop.limits)
+        return try Self(.entry(entries), request, limits: loop.limits)
     }
 
     static func rewind(_ request: Request, on loop: ConsulLoop) throws(Response) -> Self {

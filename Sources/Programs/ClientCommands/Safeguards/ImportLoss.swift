@@ -40,19 +40,11 @@ final class ImportLoss {
 extension Loss {
     /// Prints the command that undoes these changes, of which there is at least one.
     static func report(_ summary: String, undoing entries: Set<UInt64>) {
-        let highs = entries.filter { !entries.contains($0 + 1) }.sorted(by: >)
-        let lows = entries.filter { !entries.contains($0 - 1) }.sorted(by: >)
-        // Consecutive entries are a range. sh has no ranges in braces.
-        let newestFirst = zip(highs, lows).map { $0 == $1 ? "\($0)" : "$(seq \($0) -1 \($1))" }
-            .joined(separator: " ")
-        guard entries.count > 1 else {
-            return report(summary, "to undo this", command: "undo \(newestFirst)")
-        }
+        let highs = entries.filter { !entries.contains($0 + 1) }.sorted()
+        let lows = entries.filter { !entries.contains($0 - 1) }.sorted()
+        let words = zip(lows, highs).map { ($0...$1).text } + (entries.count > 1 ? ["--yes"] : [])
         // A rewind would also take back what other clients have written meanwhile.
-        Terminal.printError(
-            "\(summary); to undo this, run: echo \(newestFirst) | xargs -n1 roost undo --yes"
-                + ClientOptions.givenArguments
-        )
+        report(summary, "to undo this", command: "undo \(words.joined(separator: " "))")
     }
 }
 

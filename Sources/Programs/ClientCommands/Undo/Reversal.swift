@@ -23,14 +23,35 @@ struct Reversal {
     private static let missingAdvice =
         "to bring back only what is gone, and keep what was written since, add --missing"
 
-    func undo(entry: UInt64) async throws {
-        let route = configured(ReversalRoute(undoing: entry, client: client))
+    /// Undoes the entries by one change, or else, with consent, one by one.
+    func undo(_ entries: [ClosedRange<UInt64>]) async throws {
+        do {
+            try await undoAtOnce(entries)
+        } catch CommandFailure.refused(let status, let text, _)
+            where !entries.isSingle && (status == 413 || text.hasPrefix("invalid ?entry="))
+        {
+            let reason = "the server cannot undo these changes at once"
+            guard !options.dryRun else {
+                throw CommandFailure.conditionNotMet("\(reason), so it has no preview of them")
+            }
+            Terminal.printError("warning: \(reason); a refusal may leave the older ones in place")
+            if !options.yes { try Consent.require("Undo them one by one, newest first?") }
+            var agreed = self
+            agreed.options.yes = true
+            for range in entries.sorted(by: { $0.lowerBound > $1.lowerBound }) {
+                for index in range.reversed() { try await agreed.undoAtOnce([index...index]) }
+            }
+        }
+    }
+
+    private func undoAtOnce(_ entries: [ClosedRange<UInt64>]) async throws {
+        let route = configured(ReversalRoute(undoing: entries, client: client))
         let preview = try await route.explainedPreview()
-        if try ask(preview, title: "Undo change \(entry)") == .goOn {
+        if try ask(preview, title: "Undo \(entries.name)") == .goOn {
             try await write(preview, route)
         }
         if preview.isAllSkipped {
-            throw CommandFailure.conditionNotMet("nothing of change \(entry) can be undone")
+            throw CommandFailure.conditionNotMet("nothing of \(entries.name) can be undone")
         }
     }
 
@@ -156,7 +177,7 @@ struct Reversal {
 
     static func explained(_ failure: CommandFailure) -> CommandFailure {
         guard case .refused(let status, let text, let what) = failure else { return failure }
-        if status == 404, text.hasPrefix("entry ") {
+        if status == 404, text.hasPrefix("entry ") || text.hasPrefix("entries ") {
             return .conditionNotMet("\(text); roost history shows the indexes of changes")
         }
         if status == 404 {

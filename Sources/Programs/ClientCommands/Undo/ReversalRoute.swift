@@ -17,10 +17,10 @@ struct ReversalRoute {
     var overwrites = false
     var listChoice: ListChoice?
 
-    init(undoing entry: UInt64, client: ConsulClient) {
+    init(undoing entries: [ClosedRange<UInt64>], client: ConsulClient) {
         self.client = client
-        (path, what) = ("/v1/roost/undo", "undoing change \(entry)")
-        query = [("entry", "\(entry)")]
+        (path, what) = ("/v1/roost/undo", "undoing \(entries.name)")
+        query = [("entry", entries.map(\.text).joined(separator: ","))]
     }
 
     /// - Parameter moment: an index, or a time in RFC 3339.
@@ -92,4 +92,14 @@ struct ReversalRefusal: Decodable {
         else { return nil }
         self = refusal
     }
+}
+
+extension ClosedRange<UInt64> {
+    var text: String { lowerBound == upperBound ? "\(lowerBound)" : "\(lowerBound)-\(upperBound)" }
+}
+
+extension [ClosedRange<UInt64>] {
+    var isSingle: Bool { count == 1 && self[0].lowerBound == self[0].upperBound }
+
+    var name: String { "change\(isSingle ? "" : "s") \(map(\.text).joined(separator: " "))" }
 }

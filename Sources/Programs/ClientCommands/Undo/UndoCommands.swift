@@ -9,7 +9,7 @@ struct UndoCommand: ClientCommand {
         discussion: """
             Shows the difference, asks, and then writes it as one new change: all of it or \
             nothing. That change can be undone in turn. roost history shows the index of each \
-            change.
+            change. Several changes, such as those of a large import, are undone together.
 
             It refuses if one of the keys or znodes was changed again later. With --missing, it \
             restores only those that are still deleted. Locks and ephemeral znodes are left alone. \
@@ -22,20 +22,37 @@ struct UndoCommand: ClientCommand {
               roost undo 42 --dry-run
               roost undo 42
               roost undo 0x2a --missing
+              roost undo 42-45 48
             """
     )
 
-    @Argument(help: "Index or zxid of the change.", transform: IndexText.value) var index: UInt64
+    @Argument(
+        help: .init("Index or zxid of a change, or a range FIRST-LAST.", valueName: "index"),
+        transform: Self.range
+    )
+    var entries: [ClosedRange<UInt64>]
     @OptionGroup var manner: ReversalOptions
     @OptionGroup var options: ClientOptions
 
+    private static func range(_ text: String) throws -> ClosedRange<UInt64> {
+        let ends = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
+        let low = try IndexText.value(String(ends[0]))
+        let high = try IndexText.value(String(ends[ends.count - 1]))
+        if low == 0 { throw ValidationError("the index must be at least 1; see roost history") }
+        guard low <= high else { throw ValidationError("a range begins with its lower index") }
+        return low...high
+    }
+
     func validate() throws {
-        if index == 0 { throw ValidationError("the index must be at least 1; see roost history") }
+        let sorted = entries.sorted { $0.lowerBound < $1.lowerBound }
+        if zip(sorted, sorted.dropFirst()).contains(where: { $0.overlaps($1) }) {
+            throw ValidationError("give each change only once")
+        }
     }
 
     func run(with client: ConsulClient) async throws {
         let reversal = Reversal(client: client, options: manner, json: options.json)
-        try await reversal.undo(entry: index)
+        try await reversal.undo(entries)
     }
 }
 

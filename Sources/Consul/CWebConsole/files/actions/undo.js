@@ -158,7 +158,7 @@ function askToReverse({ route, title, query, fields, alternative }) {
 }
 
 /**
- * @param {number} entry Its index.
+ * @param {number | string} entry Its index, or several with commas between them.
  * @param {() => unknown} [rewind] Asks for the rewind to before the entry.
  */
 export function askToUndo(entry, rewind) {
@@ -172,7 +172,7 @@ export function askToUndo(entry, rewind) {
 
 /**
  * For the message after a change.
- * @param {number} entry
+ * @param {number | string} entry
  */
 export function undoButton(entry) {
   return button('Undo', () => askToUndo(entry));
