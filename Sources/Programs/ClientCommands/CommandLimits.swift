@@ -53,6 +53,8 @@ package enum CommandLimits {
     static let authorizedNameBytesMax = 32 << 10
     /// The limit for a batch of znodes, in JSON and with their old data.
     static let subtreeBatchBytesMax = 1 << 20
+    /// How long `znode create` without DATA waits to see whether a pipe carries any.
+    static let pipedDataMilliseconds: Int32 = 2_000
     /// The most levels of znodes in an export, which is parsed recursively.
     static let znodeFileDepthMax = 1_000
     /// With more topmost znodes than this, an import reads their parent's subtree instead of each.

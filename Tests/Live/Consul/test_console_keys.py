@@ -291,7 +291,7 @@ def test_a_subtree_is_exported_and_imported_in_zoonavigators_format(server, zook
     page = reader.open(server, "znodes/site/conf")
     begin(reader, "Export", "The file has 3 znodes")
     reader.sees("alive: it is ephemeral", "secret: you may not read it")
-    assert sum("roost/subtree" in url for url in reader.urls) == 1
+    assert sum("roost/subtree" in url and "quota" not in url for url in reader.urls) == 1
     with page.expect_download() as download:
         finish(reader, "Save", "Exported 3 znodes.")
     saved = download.value.path().read_bytes()
@@ -299,27 +299,28 @@ def test_a_subtree_is_exported_and_imported_in_zoonavigators_format(server, zook
     printed = subprocess.check_output([server.binary, "znode", "export", "/site/conf", "--address", server.http])
     assert json.loads(printed) == json.loads(saved)
     assert json.loads(saved)[0]["t"][1] == {"t": [], "h": {
-        "acl": [{"id": "anyone", "scheme": "world", "permissions": ["read"]}], "path": "/conf/é", "data": "AP8="}}
+        "acl": [{"id": "anyone", "scheme": "world", "permissions": ["read"]}], "path": "/conf/é", "data": "AP8=",
+        "version": 0, "sequence": 0}}
 
     begin(reader, "Import", "ZooNavigator")
     choose(reader, gzip.compress(saved))
     reader.sees("There is nothing to write. 3 znodes have")
     page.get_by_label("Put it below").fill("/twin/site")
-    reader.sees("creates 3 znodes")
+    reader.sees("creates 5 znodes")
     assert reader.findings() == []
-    finish(reader, "Import", "Imported 3 znodes.")
+    finish(reader, "Import", "Imported 5 znodes.")
     assert [zookeeper.get(f"/twin/site/conf{rest}")[0] for rest in ("", "/é")] == [None, b"\x00\xff"]
     assert zookeeper.get_acls("/twin/site/conf/é")[0] == readable
     assert json.loads(request(server, "GET", "roost/znode?path=/twin/site/conf/locks"))["ZnodeKind"] == "container"
 
     request(server, "POST", "roost/znode?path=/remade/conf&parents", {"ZnodeKind": "container"})
-    zookeeper.create("/remade/conf/é")
+    zookeeper.create("/remade/conf/é", acl=[make_acl("world", "anyone", read=True, write=True)])
     begin(reader, "Import", "ZooNavigator")
     page.get_by_label("Put it below").fill("remade/")
     choose(reader, saved)
     page.get_by_label("Overwrite 1 znode").check()
     reader.sees("/remade/conf: it is a container", "not its protection:/remade/conf/é")
-    finish(reader, "Import", "Imported 2 znodes.")
+    finish(reader, "Import", "Imported 3 znodes.")
     assert zookeeper.get("/remade/conf/é")[0] == b"\x00\xff"
 
 
@@ -334,9 +335,42 @@ def test_an_imported_queue_continues_after_its_last_number(server, zookeeper, re
     reader.sees("is not its child")
     choose(reader, json.dumps([znode("/queue", znode("/queue/job-0000000041"))]).encode())
     page.get_by_label("Put it below").fill("/mill")
-    reader.sees("creates 2 znodes")
+    reader.sees("creates 2 znodes", "the file lacks its counter")
     finish(reader, "Import", "Imported 2 znodes.")
     assert zookeeper.create("/mill/queue/job-", sequence=True) == "/mill/queue/job-0000000042"
+
+
+def test_the_root_moves_with_its_list_counters_and_quotas_and_is_undone(launch, server, zookeeper, reader):
+    source = launch()
+    client = KazooClient(source.zookeeper)
+    client.start(60)
+    client.delete(client.create("/ids/id-", sequence=True, makepath=True))
+    client.set("/ids", b"new")
+    client.create("/zookeeper/quota/ids/zookeeper_limits", b"count=5,bytes=-1", makepath=True)
+    client.create("/zookeeper/quota/ids/zookeeper_stats")
+    narrow = [make_acl("world", "anyone", read=True, create=True, delete=True, admin=True)]
+    client.set_acls("/", narrow)
+    client.stop()
+    page = reader.open(source, "znodes/")
+    begin(reader, "Export", "The file has 2 znodes")
+    with page.expect_download() as download:
+        finish(reader, "Save", "Exported 2 znodes.")
+    saved = download.value.path().read_bytes()
+    printed = subprocess.check_output([server.binary, "znode", "export", "/", "--address", source.http])
+    assert json.loads(printed) == json.loads(saved)
+    zookeeper.create("/moved", b"kept")
+    reader.open(server, "znodes/moved")
+    begin(reader, "Import", "ZooNavigator")
+    choose(reader, saved)
+    reader.sees("creates 5 znodes, adjusts the counters or access of 1 znode")
+    finish(reader, "Import", "Imported 6 znodes.")
+    assert (zookeeper.get("/moved")[0], zookeeper.get_acls("/moved")[0]) == (b"kept", narrow)
+    stat = zookeeper.exists("/moved/ids")
+    assert (stat.version, stat.cversion) == (1, 2)
+    assert zookeeper.get("/zookeeper/quota/moved/ids/zookeeper_stats")[0] == b"count=1,bytes=3"
+    page.locator(".toast").get_by_role("button", name="Undo").click()
+    finish(reader, "Undo", "deleted 5 znodes")
+    assert not zookeeper.exists("/zookeeper/quota/moved") and zookeeper.get_children("/moved") == []
 
 
 def test_the_overview_says_how_far_back_one_can_go(server, reader):

@@ -3,24 +3,18 @@
 import base64
 import gzip
 import json
-import os
-import re
-import subprocess
 from collections.abc import Iterator
 
 import pytest
 import requests
-from harness.commands import environment, error, objects, run, text
-from harness.configured import binary_of
+from harness.commands import error, objects, run, text
 from harness.jute import DELETED, Session
+from harness.znode_trees import BOB, BOBS, OPEN, READABLE, state, tree, undo
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl, make_digest_acl
 
 pytestmark = pytest.mark.roost_only
-BOB = {"ROOST_ZNODE_AUTH": "bob:secret"}
-OPEN, READABLE = [make_acl("world", "anyone", all=True)], [make_acl("world", "anyone", read=True)]
-BOBS = [make_digest_acl("bob", "secret", all=True)]
 
 
 @pytest.fixture
@@ -79,38 +73,16 @@ def test_credentials_come_from_a_file_or_the_environment(consul, kazoo, name, tm
     assert kazoo.get(f"/{name}/own")[0] == b"mine"
 
 
-def state(kazoo, root):
-    """The data and the access list of each znode, by the rest of its path."""
-    found, pending = {}, [""] if kazoo.exists(root) else []
-    for rest in pending:
-        found[rest] = kazoo.get(root + rest)[0], kazoo.get_acls(root + rest)[0]
-        pending += [f"{rest}/{child}" for child in kazoo.get_children(root + rest)]
-    return found
-
-
-def tree(path, *children, data="", **fields):
-    everybody = {"id": "anyone", "scheme": "world", "permissions": ["create", "delete", "read", "write", "admin"]}
-    return {"h": {"acl": [everybody], "path": path, "data": data, **fields}, "t": children}
-
-
-def undo(server, done, **variables):
-    """Runs the command that was printed."""
-    line = re.search(r"to undo this, run: (.*)", done.stderr.decode())[1]
-    variables["PATH"] = f"{os.path.dirname(binary_of('roost'))}:{os.environ['PATH']}"
-    subprocess.run(["sh", "-c", line if "--yes" in line else f"{line} --yes"], env=environment(server, variables),
-                   check=True, timeout=300)
-
-
-def test_an_export_and_a_copy_keep_null_data_lists_kinds_and_the_order_of_a_queue(consul, kazoo, name):
+def test_an_export_and_a_copy_keep_null_data_lists_kinds_and_counters(consul, kazoo, name):
     kazoo.add_auth("digest", "bob:secret")
     top = f"/{name}/app"
     kazoo.create(top, None, makepath=True)
     for child, data, acl in (("\u00e9", bytes(range(256)), BOBS), ("e\u0301", b"", OPEN), ("fixed", b"", OPEN),
-                             ("fixed/inner", b"in", OPEN), ("job-0000000041", b"job", OPEN)):
+                             ("fixed/inner", b"in", OPEN), ("user-0123456789", b"job", OPEN)):
         kazoo.create(f"{top}/{child}", data, acl=acl)
     kazoo.set_acls(f"{top}/fixed", READABLE)
     requests.post(f"{consul.http}/v1/roost/znode?path={top}/locks", json={"ZnodeKind": "container"}, timeout=60)
-    before = state(kazoo, top)
+    before, number = state(kazoo, top), len(kazoo.get_children(top)) + 1
     kazoo.create(f"{top}/alive", ephemeral=True)
     exported = run(consul, "znode", "export", top, **BOB)
     assert f"left out: {top}/alive" in exported.stderr.decode()
@@ -120,7 +92,7 @@ def test_an_export_and_a_copy_keep_null_data_lists_kinds_and_the_order_of_a_queu
     for copy in f"/{name}/a/b/app", f"/{name}/twin":
         assert state(kazoo, copy) == before
         assert objects(consul, "znode", "stat", f"{copy}/locks")[0]["ZnodeKind"] == "container"
-        assert kazoo.create(f"{copy}/job-", sequence=True) == f"{copy}/job-0000000042"
+        assert kazoo.create(f"{copy}/job-", sequence=True) == f"{copy}/job-{number:010}"
     assert "nothing to change" in text(consul, "znode", "import", "-", "--below", f"/{name}", stdin=exported.stdout,
                                        **BOB)
 
@@ -168,7 +140,7 @@ def test_a_write_of_many_znodes_checks_each_and_writes_all_or_none(consul, kazoo
     for item, status in (({"Path": f"/{name}/fixed/a", **new}, 403), ({**fixed, "Data": ""}, 403),
                          ({**fixed, "ACL": acl}, 403), ({**fixed, **new}, 403),
                          ({**fixed, "Data": "", "ACL": acl, "Replaces": {**stamp, "ACLVersion": 0}}, 409),
-                         ({"Path": f"/{name}/..", **new}, 400), ({"Path": "/zookeeper/quota/a", **new}, 400),
+                         ({"Path": f"/{name}/..", **new}, 400), ({"Path": "/zookeeper/a", **new}, 400),
                          ({"Path": f"/{name}/big", **new, "Data": "A" * 1_500_000}, 413)):
         response = requests.put(f"{consul.http}/v1/roost/subtree?path=/", json=[{"Path": f"/{name}/a", **new}, item],
                                 timeout=60)
@@ -176,7 +148,7 @@ def test_a_write_of_many_znodes_checks_each_and_writes_all_or_none(consul, kazoo
     assert kazoo.get_children(f"/{name}") == ["fixed"]
 
 
-def test_an_import_shows_what_it_overwrites_asks_before_it_changes_a_list_and_is_undone(consul, kazoo, name):
+def test_an_import_shows_what_it_overwrites_widens_a_list_only_by_its_flag_and_is_undone(consul, kazoo, name):
     kazoo.add_auth("digest", "bob:secret")
     kazoo.create(f"/{name}/app/mode", b"slow", makepath=True)
     kazoo.create(f"/{name}/app/secret", b"old", acl=BOBS)
@@ -184,13 +156,12 @@ def test_an_import_shows_what_it_overwrites_asks_before_it_changes_a_list_and_is
     file = json.dumps([tree("/app", tree("/app/mode", data="ZmFzdA=="), tree("/app/secret"), tree("/app/new"))])
     words = ["znode", "import", file, "--below", f"/{name}"]
     assert "may not read" in error(consul, *words, code=1)
-    shown = text(consul, *words, "--dry-run", **BOB)
+    shown = text(consul, *words, "--dry-run", "--replace-acl", **BOB)
     assert all(part in shown for part in ("create 1, update 2", "-slow", "+fast", "-> world:anyone:cdrwa")), shown
-    assert "add --yes" in error(consul, *words, code=1, **BOB)
     assert "write --below" in error(consul, *words[:-1], f"/{name}/app", code=1)
     assert "empty variable" in error(consul, *words[:-1], f"/{name}/", code=64)
     assert state(kazoo, f"/{name}") == before
-    for more, acl in (["--yes"], OPEN), (["--acl", "world:anyone:cdrwa"], BOBS):
+    for more, acl in (["--replace-acl"], OPEN), (["--yes"], BOBS), (["--acl", "world:anyone:cdrwa"], BOBS):
         done = run(consul, *words, *more, **BOB)
         assert state(kazoo, f"/{name}/app/secret") == {"": (b"", acl)}
         undo(consul, done, **BOB)
@@ -258,16 +229,17 @@ def test_an_import_without_history_overwrites_only_with_consent(launch):
 def test_an_import_of_several_batches_is_exported_in_pages_and_undone(consul, kazoo, name):
     file = [tree(f"/{name}", *(tree(f"/{name}/{number:03}", data="QUJD" * 2_000) for number in range(300)))]
     done = run(consul, "znode", "import", "-", "--below", "/", stdin=json.dumps(file).encode())
-    assert "xargs" in done.stderr.decode()
-    assert json.loads(text(consul, "znode", "export", f"/{name}")) == json.loads(json.dumps(file))
+    exported = json.loads(text(consul, "znode", "export", f"/{name}"))[0]["t"]
+    assert [(one["h"]["path"], one["h"]["data"]) for one in exported] == [
+        (one["h"]["path"], one["h"]["data"]) for one in file[0]["t"]]
     undo(consul, done)
     assert not kazoo.exists(f"/{name}")
 
 
-def test_an_import_that_its_own_lists_may_stop_midway_needs_consent(consul, kazoo, name):
+def test_an_import_that_its_own_lists_would_stop_midway_is_refused(consul, kazoo, name):
     children = (tree(f"/{name}/{number}", data="QUJD" * 2_000) for number in range(300))
     file = [tree(f"/{name}", *children, acl=[{"id": "anyone", "scheme": "world", "permissions": ["read"]}])]
-    words = ["znode", "import", "-", "--below", "/"]
+    words = ["znode", "import", "-", "--below", "/", "--yes"]
     assert "stop midway" in error(consul, *words, stdin=json.dumps(file).encode(), code=1)
     assert not kazoo.exists(f"/{name}")
 

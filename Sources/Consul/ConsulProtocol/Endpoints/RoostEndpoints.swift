@@ -37,7 +37,7 @@ package enum RoostEndpoint: CaseIterable, Sendable {
         case .subtree: Row("/v1/roost/subtree", methods: [.get, .put], about: .znodes,
             rate: .named(read: "Znode.Get", write: "Znode.Apply"), agents: .passed, audit: .export,
             caching: .never, body: .znode, flags: [.ignoresDefaultPolicy, .refusesFilter],
-            parameters: [.put: "path"])
+            parameters: [.put: "path dry-run"])
         // Exempt, because `roost tree` reads its pages without a pause.
         case .znodes: Row("/v1/roost/znodes", methods: .get, about: .znodes, rate: .exempt,
             agents: .refused, audit: .export, caching: .byClient, body: .unused,

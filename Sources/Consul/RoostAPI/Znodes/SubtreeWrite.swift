@@ -7,41 +7,39 @@ import StateMachine
 import TextFormats
 import ZooKeeperProtocol
 
-/// PUT /v1/roost/subtree: creates and changes many znodes by one multi.
-///
-/// It uses the operations of an undo, which check the rights of ordinary writes. With them a new
-/// znode can get its children although its access list lets nobody create any.
+/// PUT /v1/roost/subtree: creates and changes many znodes by one multi. With `?dry-run` it only
+/// checks them.
 struct SubtreeWrite {
-    private let batch: ZnodeBatch
+    private let items: [SubtreeItem]
     private let settings: ZnodeSettings
+    let isDryRun: Bool
 
     /// The number of znodes, and the distinct access lists that they get.
-    var count: Int { batch.count }
-    var lists: [[ACLEntry]] { batch.lists }
+    var count: Int { items.count }
+    var lists: [[ACLEntry]] {
+        var seen: Set<[ACLEntry]> = []
+        return items.compactMap(\.acl).filter { seen.insert($0).inserted }
+    }
 
     init(_ request: Request, settings: ZnodeSettings, on loop: ConsulLoop) throws(Response) {
         self.settings = settings
-        let root = try ZnodeResponses.path(in: request)
+        isDryRun = request.parameters.has("dry-run")
+        let subtree = ZnodeWalk(root: try ZnodeResponses.path(in: request).bytes, depthMax: .max)
         // As for a single write, a stranger's body is not decoded.
         if !loop.settings.tokens.isEnabled {
             _ = try ZnodeClient(request, settings: settings, on: loop)
         }
-        let empty = ZnodeBatch(
-            subtree: ZnodeWalk(root: root.bytes, depthMax: .max),
-            provable: try ZnodeClient.authenticate(request, settings: settings).lists,
-            policy: settings.writes
-        )
-        batch = try request.decodeBody(on: loop) { json throws(DecodeError) in
-            try empty.adding(all: json)
+        items = try request.decodeBody(on: loop) {
+            [policy = settings.writes] json throws(DecodeError) in
+            try SubtreeItem.list(json, in: subtree, policy: policy)
         }
         let limit = loop.limits.znodeRequestBytesMax
-        guard batch.largest.bytes <= limit else {
-            throw Response.text(
-                413,
-                "\(Strconv.quoted(name: batch.largest.path)) has \(batch.largest.bytes) bytes, and "
-                    + "the server takes \(limit); raise --jute-max-buffer"
-            )
-        }
+        guard let large = items.first(where: { $0.requestBytes > limit }) else { return }
+        throw Response.text(
+            413,
+            "\(Strconv.quoted(name: large.path)) has \(large.requestBytes) bytes, and "
+                + "the server takes \(limit); raise --jute-max-buffer"
+        )
     }
 
     func action(for request: Request, on loop: ConsulLoop) -> HandlerAction {
@@ -51,14 +49,65 @@ struct SubtreeWrite {
         } catch {
             return .respond(error)
         }
-        guard batch.count > 0 else {
-            return .respond(.text(400, "BadArguments: the list is empty"))
+        guard count > 0 else { return .respond(.text(400, "BadArguments: the list is empty")) }
+        if let wait = request.wait(for: .consistent, on: loop) { return wait }
+        let plan = SubtreePlan(
+            items: items,
+            user: ReversalRights.ZnodeUser(
+                isManagement: client.isManagement,
+                identities: client.identities,
+                address: client.address,
+                lists: client.lists
+            ),
+            policy: settings.writes
+        )
+        if isDryRun {
+            return Self.planning { view in
+                try plan.check(in: view)
+                return plan.permissions
+            } then: { (letters: [ByteString]) in
+                .respond(
+                    .object { json in
+                        json.member("Index", 0)
+                        json.name("Allowed")
+                        json.texts(letters)
+                    }
+                )
+            }
         }
-        let command = Command.multi(batch.operations, client.identities)
-        let kind = ResponseKind.entry { [paths = batch.paths] outcome, index in
-            Self.response(to: outcome, at: index, paths: paths)
+        let header = client.header(of: request)
+        return Self.planning { view in
+            let steps = try plan.operations(in: view)
+            let command = Command.multi(steps.map(\.operation), plan.user.identities)
+            return (command.encode(header), steps.map(\.path))
+        } then: { (planned: (payload: [UInt8], paths: [ByteString])) in
+            let kind = ResponseKind.entry { [paths = planned.paths] outcome, index in
+                Self.response(to: outcome, at: index, paths: paths)
+            }
+            return .propose([planned.payload], kind)
         }
-        return .propose([command.encode(client.header(of: request))], kind)
+    }
+
+    /// Runs `plan` on a worker, and then `next`. The applier checks the token again.
+    /// - Parameter plan: throws a refusal as its `Response`.
+    private static func planning<Plan: Sendable>(
+        _ plan: @escaping @Sendable (borrowing StateView) throws -> Plan,
+        then next: @escaping @Sendable (Plan) -> HandlerAction
+    ) -> HandlerAction {
+        .respondLater { response in
+            response.read { view throws(StateError) -> Result<Plan, Response> in
+                do { return .success(try plan(view)) } catch let error as StateError {
+                    throw error
+                } catch {
+                    return .failure(error as? Response ?? .text(500, "\(error)"))
+                }
+            } then: { result, _ in
+                switch result {
+                case .failure(let refusal): .respond(refusal)
+                case .success(let plan): next(plan)
+                }
+            }
+        }
     }
 
     private static func response(to outcome: Outcome, at index: UInt64, paths: [ByteString])
@@ -71,120 +120,7 @@ struct SubtreeWrite {
             let error = steps[place].error
         else { return .object { $0.member("Index", index) } }
         // The paths are valid, so only the limit of an entry's work causes this error.
-        if error == .badArguments { return .text(413, "too much work for one entry; send fewer") }
+        if error == .badArguments { return SubtreePlan.tooLarge }
         return ZnodeResponses.failure(error, at: paths[place])
-    }
-}
-
-/// The operations for a list of `{"Path", "Data", "ACL", "ZnodeKind", "TTLMilliseconds",
-/// "Replaces"}`.
-private struct ZnodeBatch: Sendable {
-    let subtree: ZnodeWalk
-    let provable: ProvableLists
-    let policy: WritePolicy
-
-    var operations: [MultiOperation] = []
-    /// The path of each operation.
-    var paths: [ByteString] = []
-    var count = 0
-    var lists: [[ACLEntry]] = []
-    /// The znode with the longest request in ZooKeeper's protocol.
-    var largest: (path: ByteString, bytes: Int) = ("", 0)
-    /// For each parent, the number after those of its new sequential children.
-    var sequences: [ByteString: Int32] = [:]
-
-    private static let names = ["Path", "Data", "ACL", "ZnodeKind", "TTLMilliseconds", "Replaces"]
-
-    func adding(all json: JSONValue) throws(DecodeError) -> ZnodeBatch {
-        let countMax = ConsulLimits.subtreeWritesMax
-        guard case .array(let items) = json, items.count <= countMax else {
-            throw DecodeError("expected a list of at most \(countMax) znodes")
-        }
-        var batch = self
-        var seen: Set<[ACLEntry]> = []
-        for item in items {
-            let fields = try ZnodeBody.fields(of: item, named: Self.names)
-            guard case .string(let path)? = fields["Path"], ZnodeWalk.isValid(path: path.bytes),
-                subtree.contains(path.bytes)
-            else { throw DecodeError("each Path must be ?path=, or a valid path below it") }
-            do throws(DecodeError) {
-                let acl = try ZnodeBody.list(fields["ACL"])
-                if let acl, seen.insert(acl).inserted { batch.lists.append(acl) }
-                batch.operations.append(try batch.operation(at: path, acl: acl, fields))
-            } catch {
-                throw DecodeError("\(Strconv.quoted(name: path)): \(error.text)")
-            }
-            batch.paths.append(path)
-        }
-        batch.count = items.count
-        for (parent, next) in batch.sequences.sorted(by: { $0.key < $1.key }) {
-            batch.operations.append(.reversal(.raiseSequence(path: parent, to: next)))
-            batch.paths.append(parent)
-        }
-        return batch
-    }
-
-    private mutating func operation(
-        at path: ByteString,
-        acl given: [ACLEntry]?,
-        _ fields: [String: JSONValue]
-    ) throws(DecodeError) -> MultiOperation {
-        let (stamp, acl) = (try Self.stamp(fields["Replaces"]), given.map(provable.provable))
-        let data = try ZnodeBody.data(fields["Data"] ?? .null)
-        let bytes = ZnodeWrite.requestBytes(path: path, data: data, acl: acl)
-        if bytes > largest.bytes { largest = (path, bytes) }
-        let hasKind = fields["ZnodeKind"] != nil || fields["TTLMilliseconds"] != nil
-        if let acl, let stamp, fields["Data"] == nil, !hasKind {
-            return .reversal(.restoreList(path: path, acl: acl, of: stamp))
-        }
-        guard !(path.bytes + "/".utf8).starts(with: "/zookeeper/".utf8), path != "/" else {
-            throw DecodeError("only the access list of the servers' own znodes can be set here")
-        }
-        if let stamp, acl == nil, fields["Data"] != nil, !hasKind {
-            var conditions = WriteConditions(enforcesQuota: policy.enforcesQuota)
-            conditions.modifyIndex = stamp.mzxid
-            return .setData(SetDataOperation(path: path, data: data, conditions: conditions))
-        }
-        guard let acl, fields["Data"] != nil else {
-            throw DecodeError("give Data and ACL, or with Replaces only one of them and no kind")
-        }
-        let create = CreateOperation(
-            path: path,
-            data: data,
-            acl: acl,
-            request: .revival(ZnodeRevival(owner: try owner(fields), version: 0, sequence: 0)),
-            options: policy.enforcesQuota ? .enforcesQuota : []
-        )
-        if let stamp { return .reversal(.restore(create, replacing: stamp, tolerating: [])) }
-        if let number = ZnodePaths.sequence(of: path), number < ConsulLimits.raisedSequenceMax {
-            let parent = ZnodePaths.parent(of: path)
-            sequences[parent] = max(sequences[parent] ?? 0, number + 1)
-        }
-        return .create(create)
-    }
-
-    private func owner(_ fields: [String: JSONValue]) throws(DecodeError) -> Int64 {
-        switch try ZnodeBody.kind(fields["ZnodeKind"], lifetime: fields["TTLMilliseconds"]) {
-        case .container: return ZnodeKind.containerOwner
-        case .timeToLive(let lifetime):
-            guard policy.allowsTimeToLive, let owner = ZnodeKind.owner(lifetime: lifetime) else {
-                throw DecodeError("a TTL needs servers with --extended-types-enabled")
-            }
-            return owner
-        case .plain, .revival: return 0
-        }
-    }
-
-    private static func stamp(_ json: JSONValue?) throws(DecodeError) -> ZnodeStamp? {
-        guard let json, json != .null else { return nil }
-        let names = ["CreateIndex", "ModifyIndex", "ACLVersion"]
-        let fields = try ZnodeBody.fields(of: json, named: names)
-        let numbers = names.map { name in
-            if case .number(let text)? = fields[name] { text } else { "" }
-        }
-        guard let created = UInt64(numbers[0]), let modified = UInt64(numbers[1]),
-            let version = Int32(numbers[2])
-        else { throw DecodeError("Replaces needs the CreateIndex, ModifyIndex and ACLVersion") }
-        return ZnodeStamp(czxid: created, mzxid: modified, aversion: version)
     }
 }

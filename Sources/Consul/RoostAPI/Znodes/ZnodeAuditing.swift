@@ -21,6 +21,7 @@ extension RequestAudit {
             let write = try? SubtreeWrite(request, settings: settings, on: loop)
         {
             details["znodes"] = "\(write.count)"
+            if write.isDryRun { details["dry-run"] = "true" }
             let lists = write.lists.prefix(ConsulLimits.auditedListsMax).map(\.auditedText)
             if !lists.isEmpty { details["acl"] = lists.joined(separator: " ") }
         }

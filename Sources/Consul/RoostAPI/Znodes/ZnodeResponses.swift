@@ -37,7 +37,7 @@ enum ZnodeResponses {
         case .invalidACL:
             .text(
                 400,
-                "InvalidACL: the list is empty or too long, has a malformed ID, "
+                "InvalidACL: the list for \(name) is empty or too long, has a malformed ID, "
                     + "or names a scheme that cannot be proved here"
             )
         case .quotaExceeded:

@@ -50,7 +50,8 @@ struct Deletion {
 
     /// Runs `delete`, unless this is a dry run or consent is missing.
     func perform(json: Bool, _ delete: () async throws -> Void) async throws {
-        let needsForecast = !subject.isSingle && !options.yes && !options.dryRun
+        // The forecast needs the token's right to write znodes, which a dry run must check.
+        let needsForecast = options.dryRun ? subject.isZnode : !subject.isSingle && !options.yes
         var forecast = needsForecast ? try await forecast() : try? await forecast()
         let isBeyondUndo = warn(of: forecast)
         guard !subject.isSingle else { return try await delete() }
@@ -137,11 +138,7 @@ struct Deletion {
             guard name.isOdd else { return try await client.quiet.keys(subject.name) }
             return try await client.quiet.oddKeys(name, isPrefix: true)
         }
-        var paths: [String] = []
-        try await ZnodeClient(client: client).walk(from: subject.name, withData: false) {
-            paths.append($0.path.exactText)
-        }
-        return paths
+        return try await ZnodeClient(client: client).deletablePaths(from: subject.name)
     }
 
     /// Asks whether the deletion can be undone. Returns nil for Consul and older servers, which

@@ -57,7 +57,8 @@ struct AccessListCommand: ClientCommand {
         // Children come first, so that a repetition after a failure can still list them.
         change.steps.reverse()
         if isEverything { change.warnings.append("this replaces the access lists of ALL znodes") }
-        if !AccessListCheck.grants("ra", by: acl, to: client.endpoint.znodeAuth) {
+        if manner.dryRun { try await change.rehearse(at: client) }
+        if await !keepsAccess(after: change, at: client) {
             change.mayUndo = false
             change.warnings.append(
                 "you may lock yourself out: no entry that is known to be yours allows both r and "
@@ -65,5 +66,13 @@ struct AccessListCommand: ClientCommand {
             )
         }
         try await change.perform(manner, json: options.json, at: client)
+    }
+
+    /// Only the server knows the client's address, certificate and token.
+    private func keepsAccess(after change: SubtreeChange, at client: ConsulClient) async -> Bool {
+        if AccessListCheck.grants("ra", by: acl, to: client.endpoint.znodeAuth) { return true }
+        let sample = SubtreeChange(title: change.title, steps: Array(change.steps.prefix(1)))
+        let letters = (try? await sample.rehearse(at: client.quiet))?[acl.text] ?? ""
+        return letters.contains("r") && letters.contains("a")
     }
 }

@@ -1,9 +1,6 @@
 import ArgumentParser
 import Bytes
-import ConsulProtocol
-import Foundation
 import RoostClient
-import TextFormats
 
 struct SubtreeChangeOptions: ParsableArguments {
     @Flag(help: "Only show the difference.") var dryRun = false
@@ -30,12 +27,6 @@ struct SubtreeChange {
     /// It is false if access lists may forbid the client an undo. One of `warnings` then says so.
     var mayUndo = true
 
-    private struct Written: Decodable {
-        var index: UInt64
-
-        enum CodingKeys: String, CodingKey { case index = "Index" }
-    }
-
     private struct Summary: Encodable {
         var creates: Int
         var updates: Int
@@ -52,9 +43,6 @@ struct SubtreeChange {
     }
 
     static func amount(_ count: Int) -> String { "\(count) znode\(count == 1 ? "" : "s")" }
-
-    /// Whether one write takes all steps.
-    var isAtomic: Bool { batch(from: 0).end == steps.count }
 
     func perform(_ options: SubtreeChangeOptions, json: Bool, at client: ConsulClient) async throws
     {
@@ -100,32 +88,23 @@ struct SubtreeChange {
         )
     }
 
-    /// The lowest znode whose subtree has all these steps, of which there is at least one.
-    private static func root(of steps: ArraySlice<Step>) -> ByteString {
-        steps.reduce(into: steps[steps.startIndex].wanted.path) { root, step in
-            while !step.wanted.path.isInSubtree(root) { root = root.znodeParent }
-        }
-    }
-
     private func write(to client: ConsulClient, hasHistory: Bool) async throws -> [UInt64] {
-        var (count, indexes) = (0, [UInt64]())
+        var (count, indexes, undoable) = (0, [UInt64](), Set<UInt64>())
         func report(_ summary: String) {
-            guard hasHistory, mayUndo, count > 0 else { return Terminal.printError(summary) }
-            Loss.report(summary, undoing: Set(indexes))
+            guard hasHistory, mayUndo, !undoable.isEmpty else {
+                return Terminal.printError(summary)
+            }
+            Loss.report(summary, undoing: undoable)
         }
         do throws(CommandFailure) {
             while count < steps.count {
-                let (body, end) = batch(from: count)
-                let root = Self.root(of: steps[count..<end]).exactText
-                let request = APIRequest(
-                    .put,
-                    ZnodeClient.subtreeRoute,
-                    [("path", root)],
-                    body: Data(body),
-                    what: "writing the znodes from \(root)"
-                )
-                indexes.append(try await client.decoded(Written.self, from: request).index)
-                count = end
+                let (written, sent) = try await send(from: count, isDryRun: false, to: client)
+                indexes.append(written.index)
+                // A counter never falls, so the history has no record of it.
+                if sent.contains(where: { $0.setsData || $0.setsList }) {
+                    undoable.insert(written.index)
+                }
+                count = sent.endIndex
             }
         } catch {
             let doubt = error.isTransient ? ", and perhaps more; the command can be repeated" : ""
@@ -138,60 +117,17 @@ struct SubtreeChange {
         report("wrote \(Self.amount(count))")
         return indexes
     }
-
-    /// The next request's body. Old data counts too, so that the history keeps all of it.
-    private func batch(from start: Int) -> (body: [UInt8], end: Int) {
-        var json = JSONWriter()
-        var (end, byteCount) = (start, 0)
-        json.beginArray()
-        while end < steps.count, end - start < ConsulLimits.subtreeWritesMax {
-            let item = steps[end].json
-            byteCount += item.count + (steps[end].present?.stat.size ?? 0)
-            if end > start, byteCount > CommandLimits.subtreeBatchBytesMax { break }
-            json.raw(item)
-            end += 1
-        }
-        json.endArray()
-        return (json.bytes, end)
-    }
 }
 
 extension SubtreeChange.Step {
-    fileprivate var json: [UInt8] {
-        var json = JSONWriter()
-        json.beginObject()
-        json.member("Path", wanted.path)
-        if setsData {
-            json.name("Data")
-            if let data = wanted.data { json.string(data) } else { json.null() }
-        }
-        if setsList {
-            json.name("ACL")
-            json.beginArray()
-            for entry in wanted.acl {
-                json.beginObject()
-                json.member("Scheme", ByteString(entry.scheme))
-                json.member("ID", ByteString(entry.id))
-                json.member("Permissions", ByteString(entry.permissions))
-                json.endObject()
-            }
-            json.endArray()
-        }
-        if setsData, setsList, wanted.kind != ZnodeContent.plainKind {
-            json.member("ZnodeKind", ByteString(wanted.kind))
-            if let ttl = wanted.ttlMilliseconds { json.member("TTLMilliseconds", Int(ttl)) }
-        }
-        if let stat = present?.stat {
-            json.name("Replaces")
-            json.beginObject()
-            json.member("CreateIndex", stat.createIndex)
-            json.member("ModifyIndex", stat.modifyIndex)
-            json.member("ACLVersion", stat.aclVersion)
-            json.endObject()
-        }
-        json.endObject()
-        return json.bytes
+    /// A version that has overflowed is negative, and higher than any other.
+    var raisesVersion: Bool {
+        guard let version = wanted.version else { return false }
+        guard let old = present?.stat.version else { return version != 0 }
+        return old >= 0 && Int(version) > old
     }
+
+    var raisesSequence: Bool { wanted.sequence ?? 0 > present?.stat.nextSequence ?? 0 }
 
     var changesKind: Bool {
         present.map { $0.kind != wanted.kind || $0.ttlMilliseconds != wanted.ttlMilliseconds }
@@ -211,8 +147,14 @@ extension SubtreeChange.Step {
             item.currentZnodeKind = present.kind
             item.currentTTLMilliseconds = present.ttlMilliseconds
         }
+        if raisesSequence {
+            item.sequence = wanted.sequence.map(Int64.init)
+            item.currentSequence = Int64(present.stat.nextSequence)
+        }
         if (present.data == nil) != (wanted.data == nil) {
             item.note = wanted.data == nil ? "its data becomes null" : "its data was null"
+        } else if raisesVersion, let version = wanted.version {
+            item.note = "its version rises from \(present.stat.version) to \(version)"
         }
         return item
     }

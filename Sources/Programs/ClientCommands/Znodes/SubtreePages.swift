@@ -44,6 +44,21 @@ extension ZnodeClient {
         } while next != nil && isRecursive
         return index
     }
+
+    /// One znode, without a record if the client may not read it; nil if it does not exist.
+    func listed(_ path: ByteString, withData: Bool = false) async throws -> ListedZnode? {
+        var found: ListedZnode?
+        do {
+            try await walk(from: path.exactText, withData: withData, isRecursive: false) {
+                found = $0
+            }
+        } catch CommandFailure.absent {
+            return nil
+        } catch CommandFailure.refused(403, let text, _) where text.hasPrefix("NoAuth:") {
+            return ListedZnode(path: path)
+        }
+        return found
+    }
 }
 
 extension ListedZnode {
@@ -128,8 +143,9 @@ extension ByteString {
             || bytes.starts(with: root.bytes) && bytes[root.bytes.count] == Self.slash
     }
 
-    /// The path after a subtree that contains it has moved. It is not the tree's root.
+    /// The path after a subtree that contains it has moved.
     func moved(from old: ByteString, to new: ByteString) -> ByteString {
+        if self == old { return new }
         let rest = bytes.dropFirst(old == "/" ? 0 : old.bytes.count)
         return ByteString((new == "/" ? [] : new.bytes) + rest)
     }

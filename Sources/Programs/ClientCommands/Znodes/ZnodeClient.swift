@@ -28,14 +28,6 @@ struct ZnodeClient {
         return children.sorted { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }
     }
 
-    func exists(_ path: String) async throws -> Bool {
-        do {
-            return try await Self.unlessAbsent { try await get(path) } != nil
-        } catch CommandFailure.refused(403, let text, _) where text.hasPrefix("NoAuth:") {
-            return true
-        }
-    }
-
     static func unlessAbsent<Result>(_ body: () async throws -> Result) async throws -> Result? {
         do { return try await body() } catch CommandFailure.absent { return nil }
     }
@@ -64,6 +56,27 @@ struct ZnodeClient {
         }
     }
 
+    /// The paths that `deleteTree` would delete. It throws if an access list forbids that.
+    func deletablePaths(from root: String) async throws -> [String] {
+        let top = ByteString(root)
+        if [ZnodeContent.ownRoot, QuotaZnode.root, "/zookeeper/config"].contains(top) {
+            throw CommandFailure.conditionNotMet("the servers keep \(top); it cannot be deleted")
+        }
+        func require(_ znode: ListedZnode) throws {
+            guard znode.record != nil else { throw Self.lacks("read", at: znode.path) }
+            guard znode.allowed.contains("d") else {
+                throw Self.lacks("delete in", at: znode.path)
+            }
+        }
+        var paths: [String] = []
+        try await walk(from: root, withData: false) {
+            try require($0)
+            paths.append($0.path.exactText)
+        }
+        if let parent = try await listed(top.znodeParent) { try require(parent) }
+        return paths
+    }
+
     func send(_ request: APIRequest, for path: String) async throws -> APIResponse {
         do throws(CommandFailure) {
             return try await client.send(request)
@@ -90,6 +103,17 @@ struct ZnodeClient {
             return .refused(status: status, text: text, what: what)
         default: return advised(failure)
         }
+    }
+
+    /// The error for a znode whose access list rules out a part of the work.
+    static func lacks(_ action: String, at path: ByteString, or advice: String? = nil)
+        -> CommandFailure
+    {
+        .conditionNotMet(
+            "you may not \(action) znode \(path), so nothing was done; give an identity that may "
+                + "by --auth-file or ROOST_ZNODE_AUTH, or a management token"
+                + (advice.map { "; \($0)" } ?? "")
+        )
     }
 
     /// Says how to give credentials, if they are what is missing.

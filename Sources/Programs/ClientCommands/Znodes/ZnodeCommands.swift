@@ -2,6 +2,7 @@ import ArgumentParser
 import Bytes
 import Foundation
 import Moments
+import Platform
 import RoostClient
 
 struct ZnodeCommands: AsyncParsableCommand {
@@ -264,9 +265,10 @@ struct ZnodeCreate: ClientCommand {
         commandName: "create",
         abstract: "Create a persistent znode and print its path.",
         discussion: """
-            DATA is text, @FILE to read a file, or - to read stdin; default: empty. Without --acl \
-            everyone may read and change the znode. The entry auth::cdrwa stands for the users of \
-            --auth-file. The ID of a digest entry is USER:HASH, never the password.
+            DATA is text, @FILE to read a file, or - to read stdin; default: empty, unless data is \
+            piped in. Without --acl everyone may read and change the znode. The entry auth::cdrwa \
+            stands for the users of --auth-file. The ID of a digest entry is USER:HASH, never the \
+            password.
 
             Exit code 1: it exists, or its parent does not.
 
@@ -297,7 +299,7 @@ struct ZnodeCreate: ClientCommand {
         let path = sequential ? path : try ZnodePath(argument: path).exact
         let write = APIRequest.createZnode(
             path,
-            data: try ValueSource.value(ofOptional: data),
+            data: try value(),
             acl: acl,
             withParents: parents,
             isSequential: sequential
@@ -311,6 +313,19 @@ struct ZnodeCreate: ClientCommand {
             )
         }
     }
+
+    private func value() throws(CommandFailure) -> Data {
+        if let data { return try ValueSource.value(of: data) }
+        guard StandardInput.isRedirected else { return Data() }
+        let advice = "to read it from standard input, add -; for an empty znode, write ''"
+        switch StandardInput.hasData(withinMilliseconds: CommandLimits.pipedDataMilliseconds) {
+        case true?: throw .usage("data is piped in, but DATA is missing; \(advice)")
+        case false?: break
+        // Programs such as ssh leave a pipe open that never carries anything.
+        case nil: Terminal.printError("the data is empty; \(advice)")
+        }
+        return Data()
+    }
 }
 
 struct ZnodeDelete: ClientCommand {
@@ -319,8 +334,7 @@ struct ZnodeDelete: ClientCommand {
         abstract: "Delete a znode.",
         discussion: """
             --recursive deletes up to 100,000 znodes in one write. A larger subtree is deleted \
-            znode by znode, so an error can leave a part of it. --dry-run does not \
-            check the right to delete.
+            znode by znode, so an error can leave a part of it.
 
             \(DeletionOptions.discussion)
 

@@ -13,7 +13,9 @@ import TextFormats
 ///   "t": [TREE]}]
 /// ```
 ///
-/// For what ZooNavigator lacks, "h" may also have "kind", "ttlMilliseconds" and "isNull".
+/// For what ZooNavigator lacks, "h" may also have "kind", "ttlMilliseconds", "isNull", "version",
+/// "sequence" (the number of the next sequential child) and "quota", a list of `QuotaZnode`s as
+/// `{"name", "data", "acl"}`. An export of the root is one tree, whose path is "/".
 struct ZnodeFile {
     /// The znodes, parents first. An access list is empty if the file has none.
     private(set) var znodes: [ZnodeContent] = []
@@ -34,6 +36,7 @@ struct ZnodeFile {
     static func text(of znodes: [ZnodeContent], below folder: ByteString) throws -> [UInt8] {
         var json = JSONWriter()
         var openCount = 0
+        let rootCount = znodes.first?.path == "/" ? 1 : 0
         func close(downTo count: Int) {
             while openCount > count {
                 json.endArray()
@@ -44,7 +47,7 @@ struct ZnodeFile {
         json.beginArray()
         for znode in znodes {
             let path = znode.path.moved(from: folder, to: "/")
-            close(downTo: path.znodeDepth - 1)
+            close(downTo: path.znodeDepth - 1 + rootCount)
             json.beginObject()
             json.name("h")
             write(znode, as: path, to: &json)
@@ -62,9 +65,33 @@ struct ZnodeFile {
     private static func write(_ znode: ZnodeContent, as path: ByteString, to json: inout JSONWriter)
     {
         json.beginObject()
+        write(znode.acl, to: &json)
+        json.member("path", path)
+        json.member("data", ByteString(znode.data ?? ""))
+        if znode.data == nil { json.member("isNull", true) }
+        if znode.kind != ZnodeContent.plainKind { json.member("kind", ByteString(znode.kind)) }
+        if let ttl = znode.ttlMilliseconds { json.member("ttlMilliseconds", Int(ttl)) }
+        if let version = znode.version { json.member("version", Int(version)) }
+        if let sequence = znode.sequence { json.member("sequence", Int(sequence)) }
+        if !znode.quota.isEmpty {
+            json.name("quota")
+            json.beginArray()
+            for part in znode.quota {
+                json.beginObject()
+                write(part.acl, to: &json)
+                json.member("name", part.name)
+                json.member("data", ByteString(part.data))
+                json.endObject()
+            }
+            json.endArray()
+        }
+        json.endObject()
+    }
+
+    private static func write(_ acl: [ZnodeAccess], to json: inout JSONWriter) {
         json.name("acl")
         json.beginArray()
-        for entry in znode.acl {
+        for entry in acl {
             json.beginObject()
             json.member("id", ByteString(entry.id))
             json.member("scheme", ByteString(entry.scheme))
@@ -73,12 +100,6 @@ struct ZnodeFile {
             json.endObject()
         }
         json.endArray()
-        json.member("path", path)
-        json.member("data", ByteString(znode.data ?? ""))
-        if znode.data == nil { json.member("isNull", true) }
-        if znode.kind != ZnodeContent.plainKind { json.member("kind", ByteString(znode.kind)) }
-        if let ttl = znode.ttlMilliseconds { json.member("ttlMilliseconds", Int(ttl)) }
-        json.endObject()
     }
 
     // MARK: Reading
@@ -149,8 +170,8 @@ struct ZnodeFile {
         guard "[{".utf8.contains(first) else {
             throw .foreign(path: name, reason: "not an export of znodes, which begins with [")
         }
-        // Each level is an object and a list, and an access list is nested too.
-        let depthMax = 2 * CommandLimits.znodeFileDepthMax + 5
+        // Each level is an object and a list, and a quota's access lists are nested too.
+        let depthMax = 2 * CommandLimits.znodeFileDepthMax + 7
         do throws(DecodeError) {
             return elements(of: try JSONParser.parseFile(text.rawSpan, depthMax: depthMax))
         } catch {
@@ -192,24 +213,36 @@ struct ZnodeFile {
         writtenAs parent: ByteString?
     ) throws(DecodeError) -> (path: ByteString, written: ByteString, children: [JSONValue]) {
         let parts = try fields(["h", "t"], of: tree)
-        let names = ["path", "data", "isnull", "acl", "kind", "ttlmilliseconds"]
+        let names = [
+            "path", "data", "isnull", "acl", "kind", "ttlmilliseconds", "version", "sequence",
+            "quota",
+        ]
         let head = try fields(names, of: parts[0])
         guard case .string(let written)? = head[0] else {
             throw DecodeError("an entry in \(above) has no \"h\" with a \"path\"")
         }
         let children = Self.elements(of: parts[1])
-        if written == "/", above == "/" { return (above, written, children) }
-        let name = written.znodeName
+        let (name, isRoot) = (written.znodeName, written == "/" && parent == nil)
         let path = ByteString("/".utf8 + name.bytes).moved(from: "/", to: above)
         do throws(DecodeError) {
-            guard Self.isValid(name: name) else { throw DecodeError("invalid name for a znode") }
+            guard isRoot || Self.isValid(name: name) else {
+                throw DecodeError("invalid name for a znode")
+            }
             if let parent, written != name, written.znodeParent != parent {
                 throw DecodeError("it is nested in \(parent), but is not its child; mend the path")
             }
-            var znode = ZnodeContent(path: path, data: try Self.data(head[1], head[2]), acl: [])
-            for entry in Self.elements(of: head[3]) { znode.acl.append(try access(entry)) }
+            let data = isRoot && head[1] == nil ? "" : try Self.data(head[1], head[2])
+            var znode = ZnodeContent(
+                path: path,
+                data: data,
+                acl: try list(head[3]),
+                isPlace: isRoot
+            )
             (znode.kind, znode.ttlMilliseconds) = try Self.kind(head[4], lifetime: head[5])
-            znodes.append(znode)
+            znode.version = try Self.number("version", head[6], from: .min)
+            znode.sequence = try Self.number("sequence", head[7], from: 0)
+            znode.quota = try quota(head[8])
+            znodes.insert(znode, at: isRoot ? 0 : znodes.count)
         } catch {
             throw DecodeError("\(written): \(error.text)")
         }
@@ -239,6 +272,40 @@ struct ZnodeFile {
         case .bool?, .null?, nil: return ByteString(Base64.encoded(bytes.rawSpan)).exactText
         default: throw DecodeError("\"isNull\" must be true or false")
         }
+    }
+
+    private static func number(_ name: String, _ json: JSONValue?, from least: Int32)
+        throws(DecodeError) -> Int32?
+    {
+        guard let json, json != .null else { return nil }
+        guard case .number(let text) = json, let number = Int32(text), number >= least else {
+            throw DecodeError("\"\(name)\" must be a whole number from \(least) to \(Int32.max)")
+        }
+        return number
+    }
+
+    private mutating func quota(_ json: JSONValue?) throws(DecodeError) -> [QuotaZnode] {
+        var parts: [QuotaZnode] = []
+        for element in Self.elements(of: json) {
+            let part = try fields(["name", "data", "acl"], of: element)
+            guard case .string(let name)? = part[0], QuotaZnode.names.contains(name),
+                parts.last.map({ $0.name < name }) ?? true
+            else {
+                throw DecodeError(
+                    "the names in \"quota\" are \"\", zookeeper_limits and zookeeper_stats, "
+                        + "in this order"
+                )
+            }
+            let data = try Self.data(part[1], nil) ?? ""
+            parts.append(QuotaZnode(name: name, data: data, acl: try list(part[2])))
+        }
+        return parts
+    }
+
+    private mutating func list(_ json: JSONValue?) throws(DecodeError) -> [ZnodeAccess] {
+        var entries: [ZnodeAccess] = []
+        for entry in Self.elements(of: json) { entries.append(try access(entry)) }
+        return entries
     }
 
     private mutating func access(_ json: JSONValue) throws(DecodeError) -> ZnodeAccess {

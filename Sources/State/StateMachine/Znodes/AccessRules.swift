@@ -1,6 +1,6 @@
 internal import Bytes
 internal import IPAddresses
-internal import LogCommands
+public import LogCommands
 
 /// ZooKeeper's access rules (ZooKeeperServer.checkACL, PrepRequestProcessor.fixupACL) with the
 /// schemes world, auth, digest, ip and super, and from level 3 on sasl and x509.
@@ -129,6 +129,16 @@ struct AccessRules {
         var parts = id.bytes.split(separator: colon, omittingEmptySubsequences: false)
         while let last = parts.last, last.isEmpty { parts.removeLast() }
         return parts.count == 2
+    }
+}
+
+extension StateView {
+    /// Whether a client with these identities could give a znode this list.
+    public func accepts(_ list: [ACLEntry], from identities: IdentityList) throws(StateError)
+        -> Bool
+    {
+        let rules = AccessRules(identities: identities.identities, client: .none)
+        return rules.accept(list, at: try summary.level)
     }
 }
 

@@ -5,7 +5,7 @@ import { h } from '../core/dom.js';
 import { count, name, size } from '../core/format.js';
 import { FILE_BYTES_MAX, keysText, znodesText } from '../data/archive.js';
 import { REPLACEMENT, needsToken, readFolder } from '../data/batches.js';
-import { readSubtree } from '../data/subtree.js';
+import { completeExport, isOpen, readSubtree, readZnode } from '../data/subtree.js';
 import { isMasked } from '../data/znodes.js';
 import { announce, ask } from '../widgets/dialog.js';
 import { download } from '../widgets/value.js';
@@ -33,8 +33,16 @@ export function askToExportSubtree(path) {
       if (bytes > FILE_BYTES_MAX) throw new Error(`It has more than ${size(FILE_BYTES_MAX)}. Export it in parts.`);
     });
     for (const { Path, Stat } of znodes) if (Stat.EphemeralOwner) skips.push({ Path, Reason: 'it is ephemeral' });
-    const kept = znodes.filter(({ Path, Stat }) => Path !== '/' && !Stat.EphemeralOwner);
-    const masked = kept.flatMap(({ Path, ACL }) => (ACL.some(isMasked) ? { Path, Reason: 'you are no admin' } : []));
+    if (znodes.length) skips.push(...(await completeExport(znodes, signal)));
+    const servers = path === '/' && (await readZnode('/zookeeper', signal));
+    if (path === '/' && !(servers && isOpen(servers.ACL))) {
+      skips.push({ Path: '/zookeeper', Reason: 'the servers keep it, with its access list' });
+    }
+    const kept = znodes.filter(({ Stat }) => !Stat.EphemeralOwner);
+    const masked = kept.flatMap(({ Path, ACL, Quota = [] }) => {
+      const entries = [...ACL, ...Quota.flatMap((/** @type {{ACL: object[]}} */ part) => part.ACL)];
+      return entries.some(isMasked) ? { Path, Reason: 'you are no admin' } : [];
+    });
     return { amount: kept.length, skips, masked, file: fromText(znodesText(kept)) };
   });
   preview.look();
@@ -45,7 +53,8 @@ export function askToExportSubtree(path) {
       if (!preview.value) return h('p.loading', `Read ${count(read, 'znode')}…`);
       const { amount, skips, masked, file } = preview.value;
       return [
-        h('p', `The file has ${count(amount, 'znode')} with data and access lists, in ${size(file.length)}.`),
+        h('p', `The file has ${count(amount, 'znode')} in ${size(file.length)}.`),
+        h('p', 'It keeps their data, access lists, versions, sequence counters and quotas.'),
         h('p.muted', 'It is in ZooNavigator’s format. The znodes were read in pages, not at one moment.'),
         skipsView('These are left out:', skips),
         skipsView('These access lists lack their hashes, and cannot be imported:', masked),

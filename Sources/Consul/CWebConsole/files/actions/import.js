@@ -1,26 +1,40 @@
 // Imports a file of keys or znodes. It deletes nothing, and each write is refused if its key or znode
 // has changed since the preview.
 
-import { call } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { count, number, plain } from '../core/format.js';
 import { readKeys, readZnodes } from '../data/archive.js';
 import { inBatches, readFolder } from '../data/batches.js';
 import { lineageOfKey } from '../data/keys.js';
-import { inParallel, isOfServers, walkSubtree, writeSubtree } from '../data/subtree.js';
+import {
+  inParallel,
+  isOfServers,
+  nextSequence,
+  quotaFolderOf,
+  readZnode,
+  walkSubtree,
+  writeSubtree,
+} from '../data/subtree.js';
 import { commonFolder } from '../data/tree.js';
-import { accessChoices, isMasked, parentOf } from '../data/znodes.js';
+import { QUOTA_NAMES, accessChoices, isMasked, parentOf } from '../data/znodes.js';
 import { znodeUser } from '../widgets/account.js';
 import { ask } from '../widgets/dialog.js';
 import { checkbox, field, notice, select } from '../widgets/widgets.js';
 import { accessText, effectText, itemsView, notesOf, previewOf, refusalView, skipsView } from './preview.js';
+import { undoButton } from './undo.js';
 
 /**
- * @typedef {import('./preview.js').Item & {index: number, Reason?: string, Replaces?: object}} Step With a
- * reason it is left alone.
+ * @typedef {import('./preview.js').Item & {index: number, Reason?: string, Replaces?: object, Version?: number,
+ *   isGuess?: boolean, isSafe?: boolean, otherwise?: Step}} Step With a reason it is left alone. One that `isSafe`
+ *   overwrites no value. `otherwise` is such a step, for a znode whose value stays.
+ */
+/** @typedef {import('../data/znodes.js').Access} Access */
+/**
+ * @typedef {import('../data/archive.js').Znode & {isPlace?: boolean, isGuess?: boolean}} Wanted For a place, such as
+ *   the root of an export, an existing znode keeps its kind, and its data and list unless the place has any.
  */
 /** @typedef {{target: string, access: number, overwrites: boolean}} Options `access` 0 takes the file's lists. */
-/** @typedef {{signal: AbortSignal, written: number, doubt: string}} Job */
+/** @typedef {{signal: AbortSignal, written: number, doubt: string, entries: number[]}} Job */
 /**
  * @template Item
  * @typedef {object} Importer
@@ -34,6 +48,8 @@ import { accessText, effectText, itemsView, notesOf, previewOf, refusalView, ski
 const TYPING_MILLISECONDS = 300;
 /** With more topmost znodes than this, their parent's subtree is read instead of each. */
 const ROOTS_MAX = 100;
+/** ZooKeeper pads a number to ten digits. An ID or a time has no leading zero, and a longer one rarely has four. */
+const SEQUENTIAL = /\D0\d{9}$|0000\d{6}$/;
 
 /** @type {Importer<import('../data/archive.js').Key>} */
 const keyImporter = {
@@ -80,16 +96,61 @@ function obstacle({ Stat, ZnodeKind, Allowed }, kind, isWritten) {
 }
 
 /**
- * The znodes that exist at the file's paths. False stands for one that the reader may not see.
- * @param {{Path: string}[]} items Parents first.
- * @param {string} prefix
+ * Whether `other` is sure to grant all that the list does.
+ * @param {Access[]} list
+ * @param {Access[]} other
+ */
+function grantsNothingBeyond(list, other) {
+  return list.every(({ Scheme, ID, Permissions }) => {
+    const covering = other.filter((one) => one.Scheme === 'world' || (one.Scheme === Scheme && one.ID === ID));
+    const granted = covering.map((one) => (isMasked(one) ? '' : one.Permissions)).join('');
+    return [...Permissions].every((letter) => granted.includes(letter));
+  });
+}
+
+/**
+ * The file's znodes at their new paths, each before its subtree, and then those of their quotas.
+ * @param {import('../data/archive.js').Znode[]} items
+ * @param {string} folder
+ * @returns {Wanted[]}
+ */
+function wantedZnodes(items, folder) {
+  const moved = (/** @type {string} */ path) => (path === '/' ? folder : folder.replace(/\/$/, '') + path);
+  /** @type {Map<string, Wanted>} */
+  const wanted = new Map();
+  for (const one of items) wanted.set(moved(one.Path), { ...one, Path: moved(one.Path), isPlace: one.Path === '/' });
+  for (const { Path, isPlace } of [...wanted.values()]) {
+    if (isPlace || !SEQUENTIAL.test(Path)) continue;
+    const parent = wanted.get(parentOf(Path)) || { Path: folder, Data: '', ACL: [], isPlace: true };
+    if (parent.Sequence !== undefined && !parent.isGuess) continue;
+    const Sequence = Math.max(parent.Sequence || 0, Number(Path.slice(-10)) + 1);
+    wanted.set(parent.Path, { ...parent, Sequence, isGuess: true });
+  }
+  const order = (/** @type {Wanted} */ { Path }) => Path.split('/').join('\0');
+  const znodes = [...wanted.values()].sort((one, other) => (order(one) < order(other) ? -1 : 1));
+  const quotas = znodes.flatMap(({ Path, Quota = [] }) =>
+    Quota.map(({ Name, Data, ACL }) => {
+      return { Path: quotaFolderOf(Path) + (Name && `/${Name}`), Data, ACL, isPlace: Name !== QUOTA_NAMES[1] };
+    }),
+  );
+  return [...znodes, ...quotas];
+}
+
+/**
+ * The znodes that exist at these paths. False stands for one that the reader may not see.
+ * @param {Wanted[]} wanted Parents first.
+ * @param {string} folder
  * @param {AbortSignal} signal
  */
-async function presentZnodes(items, prefix, signal) {
+async function presentZnodes(wanted, folder, signal) {
   /** @type {Map<string, any>} */
-  const present = new Map(items.map(({ Path }) => [prefix + Path, null]));
-  const roots = items.filter(({ Path }) => parentOf(Path) === '/').map(({ Path }) => prefix + Path);
-  await inParallel(roots.length > ROOTS_MAX ? [prefix || '/'] : roots, signal, (path) =>
+  const present = new Map(wanted.map(({ Path }) => [Path, null]));
+  const bases = [folder, quotaFolderOf(folder)];
+  const roots = [...present.keys()].filter((path) => {
+    return !bases.includes(path) && (bases.includes(parentOf(path)) || !present.has(parentOf(path)));
+  });
+  for (const path of bases) if (present.has(path)) present.set(path, await readZnode(path, signal));
+  await inParallel(roots.length > ROOTS_MAX ? bases : roots, signal, (path) =>
     walkSubtree({ path }, signal, (znode) => {
       if (!znode.Stat || present.has(znode.Path)) present.set(znode.Path, znode.Stat ? znode : false);
     }),
@@ -98,65 +159,126 @@ async function presentZnodes(items, prefix, signal) {
   return present;
 }
 
+/**
+ * The steps that create a znode and its missing parents. These get the list of the znode above them.
+ * @param {Wanted} znode
+ * @param {Access[] | null} chosen The list for new znodes, unless it is the file's.
+ * @param {Map<string, any>} known The znodes that exist or are planned.
+ * @param {AbortSignal} signal
+ * @returns {Promise<Step[]>}
+ */
+async function creations({ Path, Data: Value, ACL: own, ZnodeKind, TTLMilliseconds, ...more }, chosen, known, signal) {
+  const missing = [];
+  let above = parentOf(Path);
+  for (; ; above = parentOf(above)) {
+    if (known.get(above) === undefined) known.set(above, await readZnode(above, signal));
+    if (known.get(above) !== null) break;
+    missing.unshift(above);
+  }
+  const inherited = chosen || known.get(above).ACL || [];
+  if ((missing.length || !own.length) && (!inherited.length || inherited.some(isMasked))) {
+    const first = plain(missing[0] || Path);
+    throw new Error(`You may not see the access list that ${first} would inherit. Create it, or choose other access.`);
+  }
+  const ACL = chosen || (own.length ? own : inherited);
+  if (ACL.some(isMasked)) throw new Error(`${plain(Path)} was exported without its hashes. Choose other access.`);
+  const counters = { Version: more.Version || undefined, Sequence: more.Sequence || undefined, isGuess: more.isGuess };
+  const steps = [
+    ...missing.map((path) => ({ Action: 'create', Path: path, Value: '', ACL: inherited, index: 0 })),
+    { Action: 'create', Path, Value, ACL, ZnodeKind, TTLMilliseconds, ...counters, index: 0 },
+  ];
+  for (const step of steps) known.set(step.Path, step);
+  return steps;
+}
+
+/**
+ * The step for a znode that exists. It lowers no version or counter, and takes the file's list only if that is the
+ * narrower one.
+ * @param {Wanted} znode
+ * @param {any} now
+ * @param {boolean} takesList
+ * @returns {Step[]}
+ */
+function update({ Path, Data, ACL, Version = 0, Sequence = 0, ZnodeKind, isPlace, isGuess }, now, takesList) {
+  const Value = isPlace && !Data ? now.Data : Data;
+  const isOther = (now.Data || '') !== (Value || '');
+  const isSameList = !ACL.length || listText(now.ACL) === listText(ACL);
+  const isNarrower = !isSameList && !ACL.some(isMasked) && grantsNothingBeyond(ACL, now.ACL);
+  const narrows = isNarrower && takesList && now.Allowed.includes('a');
+  const Note = isSameList || narrows ? '' : 'it keeps its own access list';
+  const isNewer = now.Stat.Version >= 0 && Version > now.Stat.Version;
+  const hindrance = obstacle(now, isPlace ? now.ZnodeKind : ZnodeKind, isOther || isNewer);
+  const { CreateIndex, ModifyIndex, ACLVersion, EphemeralOwner } = now.Stat;
+  const raises = Sequence > nextSequence(now.Stat);
+  const base = {
+    ...{ Action: 'set', Path, index: 0, Replaces: { CreateIndex, ModifyIndex, ACLVersion } },
+    ...(narrows && { ACL, CurrentACL: now.ACL }),
+    ...(raises && { Sequence, CurrentSequence: nextSequence(now.Stat), isGuess }),
+  };
+  const otherwise = (narrows || raises) && !EphemeralOwner ? { ...base, isSafe: true } : undefined;
+  if (!isOther && !isNewer) {
+    const Reason = hindrance || Note;
+    return Reason ? [{ ...base, Reason, otherwise }] : otherwise ? [otherwise] : [];
+  }
+  // A write of both the data and the list also sets the kind.
+  const kind = narrows && { ZnodeKind: now.ZnodeKind, TTLMilliseconds: now.TTLMilliseconds };
+  const data = { Value: isOther ? Value : now.Data, Current: now.Data, Version: isNewer ? Version : undefined };
+  const warning = grantsNothingBeyond(now.ACL, ACL) ? '' : Note;
+  const Reason = hindrance || undefined;
+  return [{ ...base, ...kind, ...data, Reason, Note: warning, isSafe: !isOther, otherwise }];
+}
+
 /** @type {Importer<import('../data/archive.js').Znode>} */
 const znodeImporter = {
   source: 'File of “Export” or of ZooNavigator',
   read: readZnodes,
   target: (items, folder) => {
     const roots = items.filter(({ Path }) => parentOf(Path) === '/');
+    if (roots.some(({ Path }) => Path === '/')) return folder;
     return roots.length === 1 && folder.endsWith(roots[0].Path) ? parentOf(folder) : folder;
   },
   plan: async (items, { target, access }, signal) => {
-    const prefix = target.trim().replace(/^\/*/, '/').replace(/\/+$/, '');
-    /** @type {Map<string, Step>} */
-    const steps = new Map();
-    const present = await presentZnodes(items, prefix, signal);
-    for (const { Path: rest, Data: Value, ACL: own, ...kind } of items) {
-      const [Path, ACL] = [prefix + rest, access ? accessChoices()[access - 1].list : own];
-      const now = present.get(Path);
-      const step = { Action: 'set', Path, Value, index: 0 };
-      if (isOfServers(Path) || now === false) {
-        steps.set(Path, { ...step, Reason: now === false ? 'you may not read it' : 'the servers keep /zookeeper' });
-      } else if (!now) {
-        if (ACL.some(isMasked)) throw new Error(`${plain(Path)} was exported without its hashes. Choose other access.`);
-        steps.set(Path, { ...step, Action: 'create', ACL, ...kind });
+    const folder = target.trim().replace(/\/+$/, '').replace(/^\/*/, '/');
+    const chosen = access ? accessChoices()[access - 1].list : null;
+    const wanted = wantedZnodes(items, folder);
+    const known = await presentZnodes(wanted, folder, signal);
+    const ofServers = new Set(items.map(({ Path }) => folder.replace(/\/$/, '') + Path).filter(isOfServers));
+    /** @type {Step[]} */
+    const steps = [];
+    for (const znode of wanted) {
+      const now = known.get(znode.Path);
+      if (now === false || ofServers.has(znode.Path) || isOfServers(folder)) {
+        const Reason = now === false ? 'you may not read it' : 'the servers keep /zookeeper';
+        steps.push({ Action: 'set', Path: znode.Path, index: 0, Reason });
       } else {
-        const isOther = (now.Data || '') !== (Value || '');
-        const Note = listText(now.ACL) === listText(own) ? '' : 'it keeps its own access list';
-        const Reason = obstacle(now, kind.ZnodeKind, isOther) || (isOther ? '' : Note);
-        const { CreateIndex, ModifyIndex, ACLVersion } = now.Stat;
-        const Replaces = { CreateIndex, ModifyIndex, ACLVersion };
-        if (isOther || Reason) steps.set(Path, { ...step, Current: now.Data, Reason, Note, Replaces });
+        steps.push(...(now ? update(znode, now, !chosen) : await creations(znode, chosen, known, signal)));
       }
     }
-    return [...steps].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, step]) => step);
+    return steps;
   },
-  write: async (steps, job) => {
-    const items = steps.map(({ Path = '', Value: Data, ACL, ZnodeKind, TTLMilliseconds, Replaces }) => {
-      return { Path, Data, ACL, ZnodeKind, TTLMilliseconds, Replaces };
+  write: (steps, job) => {
+    const items = steps.map(({ Path = '', Value: Data, ACL, ZnodeKind, TTLMilliseconds, ...rest }) => {
+      const { Version, Sequence, Replaces } = rest;
+      return { Path, Data, ACL, ZnodeKind, TTLMilliseconds, Version, Sequence, Replaces };
     });
-    // The first znode creates the missing parents.
-    const { Path: path, Replaces, ...first } = items[0];
-    if (!Replaces) {
-      const query = { path, parents: true, numbered: true };
-      await call('POST', 'roost/znode', { query, body: JSON.stringify(first) }).catch((error) => {
-        throw new Error(`${plain(path)}: ${error.message}`);
-      });
-      job.written++;
-    }
-    await writeSubtree(items.slice(job.written), job);
+    return writeSubtree(items, job);
   },
 };
 
-/** @param {Step[]} created */
-function znodeWarnings(created) {
+/** @param {Step[]} due */
+function znodeWarnings(due) {
+  const created = due.filter(({ Action }) => Action === 'create');
+  const guess = due.find(({ isGuess }) => isGuess);
   const parents = new Set(created.map(({ Path = '' }) => parentOf(Path)));
   const admits = (/** @type {import('../data/znodes.js').Access} */ { Scheme, ID, Permissions }) =>
     Permissions.includes('c') && (['world', 'auth'].includes(Scheme) || ID.startsWith(`${znodeUser()}:`));
-  const shut = created.find(({ Path = '', ACL }) => ACL && parents.has(Path) && !ACL.some(admits));
+  const shut = due.find(({ Path = '', ACL }) => ACL && parents.has(Path) && !ACL.some(admits));
   return [
     shut && `The access list of ${plain(shut.Path || '')} may keep you from creating its children.`,
-    created.some(({ Path = '' }) => /\d{10}$/.test(Path)) &&
+    guess &&
+      `Children of ${plain(guess.Path || '')} look sequential, but the file lacks its counter. Numbers go on from ` +
+        `${number(guess.Sequence || 0)}, and may repeat those of children that were deleted.`,
+    created.some(({ Path = '' }) => SEQUENTIAL.test(Path)) &&
       'Stop the producers of these queues until the import ends. New sequential znodes then follow the imported ones.',
   ].map((text) => text && notice('warning', text));
 }
@@ -165,7 +287,11 @@ function znodeWarnings(created) {
  * @param {Step[]} steps
  * @param {Options} options
  */
-const dueOf = (steps, { overwrites }) => steps.filter((one) => !one.Reason && (overwrites || one.Action === 'create'));
+function dueOf(steps, { overwrites }) {
+  return steps.flatMap((one) => {
+    return !one.Reason && (overwrites || one.isSafe || one.Action === 'create') ? one : one.otherwise || [];
+  });
+}
 
 /**
  * @param {string} noun
@@ -176,8 +302,10 @@ function planView(noun, { steps, equal }, options) {
   const due = dueOf(steps, options);
   const created = due.filter(({ Action }) => Action === 'create');
   const skips = steps.flatMap(({ Key, Path, Reason }) => (Reason ? { Key, Path, Reason } : []));
-  const differing = steps.length - skips.length - created.length;
-  const effect = effectText(noun, ['creates', 'overwrites'], [created.length, due.length - created.length]);
+  const differing = steps.filter(({ Action, Reason, isSafe }) => Action === 'set' && !Reason && !isSafe).length;
+  const adjusted = due.filter(({ isSafe }) => isSafe).length;
+  const amounts = [created.length, due.length - created.length - adjusted, adjusted];
+  const effect = effectText(noun, ['creates', 'overwrites', 'adjusts the counters or access of'], amounts);
   const overwrite = `Overwrite ${count(differing, noun)} with another value`;
   return [
     differing > 0 && checkbox(overwrite, options.overwrites, (isOn) => (options.overwrites = isOn)),
@@ -189,7 +317,7 @@ function planView(noun, { steps, equal }, options) {
     itemsView(due, due.length),
     skipsView('These are left alone:', skips),
     skipsView('These get the file’s data, but not its protection:', notesOf(due)),
-    znodeWarnings(created),
+    znodeWarnings(due),
   ];
 }
 
@@ -223,7 +351,7 @@ export function askToImport({ noun }, folder) {
     if (!items.length) throw new Error(`It has no ${noun}s.`);
     if (!isTargetTyped) options.target = importer.target(items, folder);
     const steps = await importer.plan(items, options, signal);
-    return { steps, equal: items.length - steps.length };
+    return { steps, equal: Math.max(0, items.length - steps.length) };
   });
   const due = () => dueOf(preview.value ? preview.value.steps : [], options);
   const onchange = (/** @type {{target: HTMLInputElement}} */ { target: { files } }) => {
@@ -253,10 +381,11 @@ export function askToImport({ noun }, folder) {
     closed: preview.cancel,
     act: async (signal) => {
       const steps = due();
-      job = { signal, written: 0, doubt: '' };
+      job = { signal, written: 0, doubt: '', entries: [] };
       try {
         await importer.write(steps, job);
-        return `Imported ${count(steps.length, noun)}.`;
+        const done = `Imported ${count(steps.length, noun)}.`;
+        return job.entries.length ? [done, ' ', undoButton(job.entries.join())] : done;
       } catch (error) {
         if (!signal.aborted) preview.look();
         const stopped = `Stopped after ${number(job.written)} of ${count(steps.length, noun)}.`;

@@ -6,16 +6,21 @@
 //
 //   [{"h": {"acl": [{"id", "scheme", "permissions": [WORD]}], "path": PATH, "data": BASE64}, "t": [TREE]}]
 //
-// For what that format lacks, "h" may also have "kind", "ttlMilliseconds" and "isNull".
+// For what that format lacks, "h" may also have "kind", "ttlMilliseconds", "isNull", "version", "sequence" (the number
+// of the next sequential child) and "quota": [{"name", "data", "acl"}]. An export of the root is one tree, at "/".
 
 import { plain, size } from '../core/format.js';
 import { checkedFlags, keyName } from './keys.js';
-import { PERMISSIONS, childOf, parentOf } from './znodes.js';
+import { PERMISSIONS, QUOTA_NAMES, childOf, parentOf } from './znodes.js';
 
 /** @typedef {{Key: string, Value: string | null, Flags: string}} Key */
 /**
  * @typedef {{Path: string, Data: string | null, ACL: import('./znodes.js').Access[], ZnodeKind?: string,
- *   TTLMilliseconds?: number}} Znode
+ *   TTLMilliseconds?: number, Version?: number, Sequence?: number, Quota?: QuotaZnode[]}} Znode
+ */
+/**
+ * @typedef {{Name: string, Data: string, ACL: import('./znodes.js').Access[]}} QuotaZnode The folder of a quota, whose
+ * name is empty here, or its child for the limits or the usage. Only the limits have data.
  */
 
 export const FILE_BYTES_MAX = 128 * 1024 * 1024;
@@ -28,19 +33,25 @@ export function keysText(keys) {
   return objects.length ? `[\n${objects.join(',\n')}\n]\n` : '[]\n';
 }
 
+/** @param {import('./znodes.js').Access[]} list */
+function aclOf(list) {
+  return list.map(({ Scheme, ID, Permissions }) => {
+    return { id: ID, scheme: Scheme, permissions: [...Permissions].map((letter) => PERMISSIONS[letter]) };
+  });
+}
+
 /** @param {Znode[]} znodes Parents first. */
 export function znodesText(znodes) {
   const root = { h: { path: '/' }, t: /** @type {object[]} */ ([]) };
   const trees = new Map();
-  for (const { Path, Data, ACL, ZnodeKind, TTLMilliseconds: ttlMilliseconds } of znodes) {
+  for (const { Path, Data, ACL, ZnodeKind, TTLMilliseconds: ttlMilliseconds, Version, Sequence, Quota } of znodes) {
     const above = trees.get(parentOf(Path)) || root;
-    const acl = ACL.map(({ Scheme, ID, Permissions }) => {
-      return { id: ID, scheme: Scheme, permissions: [...Permissions].map((letter) => PERMISSIONS[letter]) };
-    });
     const path = childOf(above.h.path, Path.slice(Path.lastIndexOf('/') + 1));
     const kind = ZnodeKind === 'persistent' ? undefined : ZnodeKind;
     const isNull = Data === null || undefined;
-    trees.set(Path, { h: { acl, path, data: Data || '', isNull, kind, ttlMilliseconds }, t: [] });
+    const quota = Quota && Quota.map((part) => ({ acl: aclOf(part.ACL), name: part.Name, data: part.Data }));
+    const more = { isNull, kind, ttlMilliseconds, version: Version, sequence: Sequence, quota };
+    trees.set(Path, { h: { acl: aclOf(ACL), path, data: Data || '', ...more }, t: [] });
     above.t.push(trees.get(Path));
   }
   return `${JSON.stringify(root.t)}\n`;
@@ -162,6 +173,29 @@ function accessOf(acl) {
 }
 
 /**
+ * @param {any} value
+ * @param {string} field
+ * @param {number} least
+ * @returns {number | undefined}
+ */
+function counterOf(value, field, least) {
+  if (value === undefined || value === null) return undefined;
+  if (Number.isInteger(value) && value >= least && value < 2 ** 31) return value;
+  throw new Error(`"${field}" must be a whole number from ${least} to ${2 ** 31 - 1}.`);
+}
+
+/** @param {unknown} quota */
+function quotaOf(quota) {
+  const parts = [quota || []].flat().map(fieldsOf);
+  return parts.map(({ name: Name, data, acl }, index) => {
+    if (!QUOTA_NAMES.includes(Name) || (index > 0 && parts[index - 1].name >= Name)) {
+      throw new Error('The names in "quota" are "", zookeeper_limits and zookeeper_stats, in this order.');
+    }
+    return { Name, Data: checkedBase64(data, 'data'), ACL: accessOf(acl) };
+  });
+}
+
+/**
  * Parents come first. As in ZooNavigator, the nesting and the last part of each path give the names.
  * @param {Blob} file
  * @returns {Promise<Znode[]>}
@@ -171,13 +205,13 @@ export async function readZnodes(file) {
   const queue = (await objectsOf(file)).map((tree) => ({ tree, above: '/', parent: '' }));
   for (const { tree, above, parent } of queue) {
     if (tree.key) throw new Error('It has keys. Import it under “Keys”.');
-    const { path, data, acl, isnull, kind, ttlmilliseconds: ttl } = fieldsOf(tree.h);
+    const { path, data, acl, isnull, kind, ttlmilliseconds: ttl, version, sequence, quota } = fieldsOf(tree.h);
     if (typeof path !== 'string') throw new Error(`An entry in ${plain(above)} has no "h" with a "path".`);
     const Path = childOf(above, path.slice(path.lastIndexOf('/') + 1));
     for (const child of [tree.t || []].flat()) queue.push({ tree: fieldsOf(child), above: Path, parent: path });
-    if (path === '/' && above === '/') continue;
+    const isRoot = path === '/' && !parent;
     named(path, () => {
-      if (/\/\.{0,2}$|\p{Cc}/u.test(Path)) throw new Error('A znode cannot have this name.');
+      if (!isRoot && /\/\.{0,2}$|\p{Cc}/u.test(Path)) throw new Error('A znode cannot have this name.');
       if (parent && path.includes('/') && parentOf(path) !== parent) {
         throw new Error(`It is nested in ${plain(parent)}, but is not its child.`);
       }
@@ -185,9 +219,11 @@ export async function readZnodes(file) {
       if (kind === 'ttl' ? !Number.isInteger(ttl) : ttl || (kind && !['persistent', 'container'].includes(kind))) {
         throw new Error('"kind" must be persistent, container, or ttl with "ttlMilliseconds".');
       }
-      const Data = checkedBase64(data, 'data') || (isnull || data === null ? null : '');
+      const Data = checkedBase64(isRoot ? data || '' : data, 'data') || (isnull || data === null ? null : '');
       const kinds = { ZnodeKind: kind || undefined, TTLMilliseconds: ttl || undefined };
-      found.set(Path, { Path, Data, ACL: accessOf(acl), ...kinds });
+      const [Version, Sequence] = [counterOf(version, 'version', -(2 ** 31)), counterOf(sequence, 'sequence', 0)];
+      const ACL = isRoot && !acl ? [] : accessOf(acl);
+      found.set(Path, { Path, Data, ACL, ...kinds, Version, Sequence, Quota: quotaOf(quota) });
     });
   }
   return [...found.values()];

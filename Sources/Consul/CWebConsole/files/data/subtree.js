@@ -3,7 +3,7 @@
 import { call, get, hasStatus } from '../core/api.js';
 import { redraw } from '../core/dom.js';
 import { count } from '../core/format.js';
-import { parentOf } from './znodes.js';
+import { QUOTA_NAMES, QUOTA_ROOT, parentOf } from './znodes.js';
 
 /** A browser has six connections to a host, and the page needs two. */
 const REQUESTS_AT_ONCE = 4;
@@ -15,6 +15,18 @@ const PROGRESS_MILLISECONDS = 250;
 
 /** @param {string} path */
 export const isOfServers = (path) => /^\/zookeeper(\/|$)/.test(path);
+
+/**
+ * The number of a znode's next sequential child. That counts creations, while the version also counts deletions.
+ * @param {{ChildrenVersion: number, Children: number}} stat
+ */
+export const nextSequence = ({ ChildrenVersion, Children }) => (ChildrenVersion + Children) >>> 1;
+
+/** @param {string} path */
+export const quotaFolderOf = (path) => QUOTA_ROOT + (path === '/' ? '' : path);
+
+/** @param {import('./znodes.js').Access[]} list */
+export const isOpen = (list) => list.some(({ Scheme, Permissions }) => Scheme === 'world' && Permissions.length === 5);
 
 /**
  * Redraws the page meanwhile. After a failure it begins no more, and waits for those under way.
@@ -56,12 +68,41 @@ export function levelsOf(znodes) {
 }
 
 /**
- * A 404 that does not name ZooKeeper's error comes from a server or agent that lacks the route.
+ * A 404 that does not name ZooKeeper's error comes from a server or agent that lacks the route, and an unknown field
+ * from one that cannot keep counters.
  * @param {unknown} error
  */
 function explained(error) {
-  const isOld = hasStatus(error, 404) && !error.message.startsWith('NoNode:');
+  const isOld =
+    (hasStatus(error, 404) && !error.message.startsWith('NoNode:')) ||
+    (hasStatus(error, 400) && error.message.includes('unknown field'));
   return isOld ? new Error('The server that answered is older than this page. Finish the upgrade.') : error;
+}
+
+/**
+ * @param {{path: string, values?: string, after?: string | null, limit: number}} query
+ * @param {AbortSignal} signal
+ * @returns {Promise<import('../core/api.js').Page<any>>}
+ */
+function readPage(query, signal) {
+  return get('roost/subtree', query, signal).catch((error) => {
+    if (!query.after && hasStatus(error, 404) && error.message.startsWith('NoNode:')) return { Items: [] };
+    if (!query.after && hasStatus(error, 403) && error.message.startsWith('NoAuth:')) {
+      return { Items: [{ Path: query.path }] };
+    }
+    throw explained(error);
+  });
+}
+
+/**
+ * One znode: null if it does not exist, and false if the reader may not read it.
+ * @param {string} path
+ * @param {AbortSignal} signal
+ * @returns {Promise<any>}
+ */
+export async function readZnode(path, signal) {
+  const [znode] = (await readPage({ path, limit: 1 }, signal)).Items;
+  return znode ? Boolean(znode.Stat) && znode : null;
 }
 
 /**
@@ -75,13 +116,7 @@ export async function walkSubtree(query, signal, visit) {
   let after = /** @type {string | null} */ (null);
   do {
     /** @type {import('../core/api.js').Page<{Path: string}>} */
-    const page = await get('roost/subtree', { ...query, after, limit: ZNODES_PER_PAGE }, signal).catch((error) => {
-      if (!after && hasStatus(error, 404) && error.message.startsWith('NoNode:')) return { Items: [] };
-      if (!after && hasStatus(error, 403) && error.message.startsWith('NoAuth:')) {
-        return { Items: [{ Path: query.path }] };
-      }
-      throw explained(error);
-    });
+    const page = await readPage({ ...query, after, limit: ZNODES_PER_PAGE }, signal);
     for (const znode of page.Items) if (query.path !== '/' || !isOfServers(znode.Path)) visit(znode);
     redraw();
     after = page.Next;
@@ -109,9 +144,43 @@ export async function readSubtree(query, signal, visit) {
 }
 
 /**
+ * Adds what an import needs besides the data: `Version`, `Sequence` and `Quota`.
+ * @param {any[]} znodes All of a subtree, parents first.
+ * @param {AbortSignal} signal
+ * @returns {Promise<import('./tree.js').Skip[]>} What cannot be added.
+ */
+export async function completeExport(znodes, signal) {
+  const byPath = new Map(znodes.map((znode) => [znode.Path, znode]));
+  const outdated = new Set();
+  for (const znode of znodes) {
+    Object.assign(znode, { Version: znode.Stat.Version, Sequence: nextSequence(znode.Stat) });
+    const parent = byPath.get(parentOf(znode.Path));
+    if (parent && Number(znode.Stat.CreateIndex) > Number(parent.Stat.ChildrenIndex)) outdated.add(parent);
+  }
+  // A later page had a newer child, whose number the counter that was read would repeat.
+  await inParallel([...outdated], signal, async (parent) => {
+    const now = await readZnode(parent.Path, signal);
+    if (now) parent.Sequence = Math.max(parent.Sequence, nextSequence(now.Stat));
+  });
+  const { znodes: parts, skips } = await readSubtree({ path: quotaFolderOf(znodes[0].Path) }, signal, () => {});
+  for (const { Path, Data, ACL } of parts) {
+    if (Path === QUOTA_ROOT && isOpen(ACL)) continue;
+    const Name = QUOTA_NAMES.find((one) => Path.endsWith(`/${one}`)) || '';
+    const owner = byPath.get((Name ? parentOf(Path) : Path).slice(QUOTA_ROOT.length) || '/');
+    const hasLimits = Name === QUOTA_NAMES[1];
+    if (owner && !owner.Stat.EphemeralOwner) {
+      owner.Quota = [...(owner.Quota || []), { Name, Data: (hasLimits && Data) || '', ACL }];
+    } else if (hasLimits) {
+      skips.push({ Path, Reason: 'it is the quota of no lasting znode' });
+    }
+  }
+  return skips;
+}
+
+/**
  * Writes items of PUT /v1/roost/subtree, in batches.
- * @param {{Path: string}[]} items
- * @param {{signal: AbortSignal, written: number}} job
+ * @param {{Path: string, Data?: string | null, ACL?: object[], ZnodeKind?: string}[]} items Each before its subtree.
+ * @param {{signal: AbortSignal, written: number, entries: number[]}} job
  */
 export async function writeSubtree(items, job) {
   const texts = items.map((item) => JSON.stringify(item));
@@ -124,9 +193,17 @@ export async function writeSubtree(items, job) {
       if (end > start && length > BATCH_LENGTH_MAX) break;
       while (path !== '/' && !`${items[end].Path}/`.startsWith(`${path}/`)) path = parentOf(path);
     }
-    await call('PUT', 'roost/subtree', { query: { path }, body: `[${texts.slice(start, end)}]` }).catch((error) => {
+    // The servers would delete a container that has a counter and still lacks its children.
+    while (end - start > 1 && end < items.length && items[end - 1].ZnodeKind === 'container') {
+      if (parentOf(items[end].Path) !== items[end - 1].Path) break;
+      end--;
+    }
+    const body = `[${texts.slice(start, end)}]`;
+    const { Index } = await call('PUT', 'roost/subtree', { query: { path }, body }).catch((error) => {
       throw explained(error);
     });
+    // A counter never falls, so the history has no record of it.
+    if (items.slice(start, end).some(({ Data, ACL }) => Data !== undefined || ACL)) job.entries.push(Index);
     job.written += end - start;
   }
 }

@@ -9,6 +9,10 @@ import { znodeUser } from '../widgets/account.js';
 /** @type {Record<string, string>} */
 export const PERMISSIONS = { c: 'create', d: 'delete', r: 'read', w: 'write', a: 'admin' };
 
+export const QUOTA_ROOT = '/zookeeper/quota';
+/** The znodes of a quota: its folder, and that folder's children for the limits and the usage. */
+export const QUOTA_NAMES = ['', 'zookeeper_limits', 'zookeeper_stats'];
+
 /** @param {string} path */
 export function parentOf(path) {
   return path.slice(0, path.lastIndexOf('/')) || '/';
