@@ -53,7 +53,7 @@ package enum CommandLimits {
     static let authorizedNameBytesMax = 32 << 10
     /// The limit for a batch of znodes, in JSON and with their old data.
     static let subtreeBatchBytesMax = 1 << 20
-    /// How long `znode create` without DATA waits to see whether a pipe carries any.
+    /// How long `znode create` without DATA waits for an empty pipe to end.
     static let pipedDataMilliseconds: Int32 = 2_000
     /// The most levels of znodes in an export, which is parsed recursively.
     static let znodeFileDepthMax = 1_000

@@ -314,14 +314,17 @@ def test_a_subtree_is_exported_and_imported_in_zoonavigators_format(server, zook
     assert json.loads(request(server, "GET", "roost/znode?path=/twin/site/conf/locks"))["ZnodeKind"] == "container"
 
     request(server, "POST", "roost/znode?path=/remade/conf&parents", {"ZnodeKind": "container"})
-    zookeeper.create("/remade/conf/é", acl=[make_acl("world", "anyone", read=True, write=True)])
+    zookeeper.create("/remade/conf/é", acl=[make_acl("world", "anyone", write=True, admin=True),
+                                            make_acl("ip", "127.0.0.1", read=True)])
     begin(reader, "Import", "ZooNavigator")
     page.get_by_label("Put it below").fill("remade/")
     choose(reader, saved)
+    reader.sees("/remade/conf: it is a container", "/remade/conf/é: its access list grants what")
+    zookeeper.set_acls("/remade/conf/é", [make_acl("world", "anyone", all=True)])
+    choose(reader, gzip.compress(saved))
     page.get_by_label("Overwrite 1 znode").check()
-    reader.sees("/remade/conf: it is a container", "not its protection:/remade/conf/é")
     finish(reader, "Import", "Imported 3 znodes.")
-    assert zookeeper.get("/remade/conf/é")[0] == b"\x00\xff"
+    assert zookeeper.get("/remade/conf/é")[0] == b"\x00\xff" and zookeeper.get_acls("/remade/conf/é")[0] == readable
 
 
 def test_an_imported_queue_continues_after_its_last_number(server, zookeeper, reader):
@@ -371,6 +374,10 @@ def test_the_root_moves_with_its_list_counters_and_quotas_and_is_undone(launch, 
     page.locator(".toast").get_by_role("button", name="Undo").click()
     finish(reader, "Undo", "deleted 5 znodes")
     assert not zookeeper.exists("/zookeeper/quota/moved") and zookeeper.get_children("/moved") == []
+    zookeeper.create("/zookeeper/quota/moved/zookeeper_limits", b"count=9,bytes=-1", makepath=True)
+    begin(reader, "Import", "ZooNavigator")
+    choose(reader, saved.replace(b'"version":0', b'"version":-5', 1))
+    reader.sees("zookeeper_limits: this quota would be nested", "/moved: the file’s version has overflowed")
 
 
 def test_the_overview_says_how_far_back_one_can_go(server, reader):

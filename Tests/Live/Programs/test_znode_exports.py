@@ -153,6 +153,26 @@ def test_a_closed_quota_is_left_out_only_on_request(consul, client, name):
     assert client.get(f"/zookeeper/quota/{name}/c/zookeeper_limits")[0] == LIMITS
 
 
+def test_a_copy_nests_no_quotas(consul, client, name):
+    for path in "a", "outer", "around/inner":
+        client.create(f"/{name}/{path}", makepath=True)
+        set_quota(client, f"/{name}/{path}")
+    for target in "outer/deep/copy", "around":
+        words = ["znode", "copy", f"/{name}/a", f"/{name}/{target}", "--yes"]
+        assert "nested" in error(consul, *words, code=1)
+        run(consul, *words, "--no-quotas")
+        assert not client.exists(f"/zookeeper/quota/{name}/{target}/zookeeper_limits")
+
+
+def test_an_overflowed_version_is_kept_or_refused(consul, client, name):
+    for _ in range(2):
+        load(consul, [tree("/a", version=-5)], f"/{name}")
+    assert client.exists(f"/{name}/a").version == -5
+    client.create(f"/{name}/b")
+    for file in tree("/a", version=-4), tree("/b", version=-5):
+        assert b"overflowed" in load(consul, [file], f"/{name}", "--yes", code=1).stderr
+
+
 def test_another_password_of_the_same_user_is_another_reader(consul, client, name):
     client.add_auth("digest", "bob:other")
     others = [make_digest_acl("bob", "other", all=True)]
@@ -244,8 +264,10 @@ def test_the_server_guesses_no_counter(consul, client, name):
 
 
 def test_piped_data_is_not_dropped(consul, client, name):
-    done = subprocess.run(["sh", "-c", f"echo x | {binary_of('roost')} znode create /{name}"], capture_output=True,
-                          env=environment(consul, {}), timeout=120, check=False)
-    assert done.returncode == 64 and b"add -" in done.stderr and not client.exists(f"/{name}")
+    assert "add -" in error(consul, "znode", "create", f"/{name}", stdin=b"x", code=64)
+    # A slow producer has written nothing yet.
+    with subprocess.Popen([binary_of("roost"), "znode", "create", f"/{name}"], stdin=subprocess.PIPE,
+                          env=environment(consul, {})) as waiting:
+        assert waiting.wait(120) == 64 and not client.exists(f"/{name}")
     assert text(consul, "znode", "create", f"/{name}") == f"/{name}\n"
     run(consul, "znode", "create", f"/{name}/a", "", stdin=b"meant for another program")

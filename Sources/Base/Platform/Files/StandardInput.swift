@@ -9,11 +9,10 @@ package enum StandardInput {
         !isTerminal && (lseek(STDIN_FILENO, 0, SEEK_CUR) < 0 || waitingBytes > 0)
     }
 
-    /// Waits for the input's first data or its end, and reads nothing.
-    /// - Returns: whether it has data, or nil if neither came in time.
-    package static func hasData(withinMilliseconds limit: Int32) -> Bool? {
+    /// Whether the input ends in time without any data. It reads nothing.
+    package static func endsEmpty(withinMilliseconds limit: Int32) -> Bool {
         var input = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
-        return unsafe poll(&input, 1, limit) > 0 ? waitingBytes > 0 : nil
+        return unsafe poll(&input, 1, limit) > 0 && waitingBytes == 0
     }
 
     /// Whether the input is a terminal that this process may read, and at which nothing waits.

@@ -211,7 +211,7 @@ struct PastVersions {
     }
 
     /// An undo must not take back what others have done since.
-    /// - Parameter firstChanges: for a name that the first entry left alone, the one that changed it.
+    /// - Parameter firstChanges: the entry that first changed each name, unless it is the first.
     private mutating func refuseChanges(
         besides entries: EntryRanges,
         since firstChanges: [ByteString: UInt64],

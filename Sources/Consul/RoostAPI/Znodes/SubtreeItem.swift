@@ -57,7 +57,7 @@ struct SubtreeItem: Sendable {
         data = try ZnodeBody.data(fields["Data"] ?? .null)
         acl = try ZnodeBody.list(fields["ACL"])
         owner = try Self.owner(fields, policy: policy)
-        version = try Self.number("Version", in: fields, from: .min)
+        version = try Self.number("Version", in: fields, from: stamp == nil ? .min : 0)
         sequence = try Self.number("Sequence", in: fields, from: 0)
         let hasKind = fields["ZnodeKind"] != nil || fields["TTLMilliseconds"] != nil
         let isPart = stamp != nil && !hasKind && (setsData || acl != nil || sequence != nil)

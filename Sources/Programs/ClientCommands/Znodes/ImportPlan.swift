@@ -21,6 +21,8 @@ struct ImportPlan {
         /// Those for which neither list is the narrower one.
         var conflicting: [ByteString] = []
         var exposed: [ByteString] = []
+        /// Those whose source has an overflowed version, which only a new znode can get.
+        var behind: [ByteString] = []
     }
 
     func change(titled title: String) async throws -> SubtreeChange {
@@ -42,6 +44,7 @@ struct ImportPlan {
                 change.steps.append(step)
             }
         }
+        try await QuotaNesting(wanted: wanted, steps: change.steps, client: client).refuse()
         try report(findings, to: &change)
         // The folder's own counter may well be high enough.
         let raisesFolder = change.steps.contains { $0.wanted.path == folder && $0.raisesSequence }
@@ -73,6 +76,14 @@ struct ImportPlan {
                 "the access list of znode \(first) and its source's each grant something that the "
                     + "other does not, so nothing was changed; --replace-acl takes the source's "
                     + "lists, and with --acl existing znodes keep theirs"
+            )
+        }
+        if let first = findings.behind.first {
+            for path in findings.behind.dropFirst() { Terminal.printError("concerns \(path)") }
+            throw CommandFailure.conditionNotMet(
+                "the version of the source of \(first) has overflowed, and an existing znode "
+                    + "cannot get it, so nothing was changed; delete the znode first, or remove "
+                    + "\"version\" from an export"
             )
         }
         for path in findings.narrower {
@@ -206,6 +217,11 @@ struct ImportPlan {
                 )
             }
             let old = ZnodeContent(present)
+            if let version = given.version, version < 0, let own = old.version,
+                own >= 0 || own < version
+            {
+                findings.behind.append(path)
+            }
             if given.isPlace {
                 (step.wanted.kind, step.wanted.ttlMilliseconds) = (old.kind, old.ttlMilliseconds)
                 if given.data?.isEmpty != false { step.wanted.data = old.data }

@@ -265,8 +265,8 @@ struct ZnodeCreate: ClientCommand {
         commandName: "create",
         abstract: "Create a persistent znode and print its path.",
         discussion: """
-            DATA is text, @FILE to read a file, or - to read stdin; default: empty, unless data is \
-            piped in. Without --acl everyone may read and change the znode. The entry auth::cdrwa \
+            DATA is text, @FILE to read a file, or - to read stdin; default: empty, unless a pipe \
+            is open. Without --acl everyone may read and change the znode. The entry auth::cdrwa \
             stands for the users of --auth-file. The ID of a digest entry is USER:HASH, never the \
             password.
 
@@ -316,13 +316,13 @@ struct ZnodeCreate: ClientCommand {
 
     private func value() throws(CommandFailure) -> Data {
         if let data { return try ValueSource.value(of: data) }
-        guard StandardInput.isRedirected else { return Data() }
-        let advice = "to read it from standard input, add -; for an empty znode, write ''"
-        switch StandardInput.hasData(withinMilliseconds: CommandLimits.pipedDataMilliseconds) {
-        case true?: throw .usage("data is piped in, but DATA is missing; \(advice)")
-        case false?: break
-        // Programs such as ssh leave a pipe open that never carries anything.
-        case nil: Terminal.printError("the data is empty; \(advice)")
+        let limit = CommandLimits.pipedDataMilliseconds
+        guard !StandardInput.isRedirected || StandardInput.endsEmpty(withinMilliseconds: limit)
+        else {
+            throw .usage(
+                "DATA is missing, and standard input has data or is still open; to read it, "
+                    + "add -; for an empty znode, write ''"
+            )
         }
         return Data()
     }

@@ -16,7 +16,7 @@ import {
   writeSubtree,
 } from '../data/subtree.js';
 import { commonFolder } from '../data/tree.js';
-import { QUOTA_NAMES, accessChoices, isMasked, parentOf } from '../data/znodes.js';
+import { QUOTA_NAMES, QUOTA_ROOT, accessChoices, isMasked, parentOf } from '../data/znodes.js';
 import { znodeUser } from '../widgets/account.js';
 import { ask } from '../widgets/dialog.js';
 import { checkbox, field, notice, select } from '../widgets/widgets.js';
@@ -207,7 +207,12 @@ function update({ Path, Data, ACL, Version = 0, Sequence = 0, ZnodeKind, isPlace
   const narrows = isNarrower && takesList && now.Allowed.includes('a');
   const Note = isSameList || narrows ? '' : 'it keeps its own access list';
   const isNewer = now.Stat.Version >= 0 && Version > now.Stat.Version;
-  const hindrance = obstacle(now, isPlace ? now.ZnodeKind : ZnodeKind, isOther || isNewer);
+  const exposes = !isSameList && !narrows && !grantsNothingBeyond(now.ACL, ACL);
+  const isBehind = Version < 0 && (now.Stat.Version >= 0 || now.Stat.Version < Version);
+  const hindrance =
+    obstacle(now, isPlace ? now.ZnodeKind : ZnodeKind, isOther || isNewer) ||
+    (exposes && takesList && 'its access list grants what the file’s does not; change that list first') ||
+    (isBehind && 'the file’s version has overflowed, and only a new znode can get it');
   const { CreateIndex, ModifyIndex, ACLVersion, EphemeralOwner } = now.Stat;
   const raises = Sequence > nextSequence(now.Stat);
   const base = {
@@ -223,9 +228,38 @@ function update({ Path, Data, ACL, Version = 0, Sequence = 0, ZnodeKind, isPlace
   // A write of both the data and the list also sets the kind.
   const kind = narrows && { ZnodeKind: now.ZnodeKind, TTLMilliseconds: now.TTLMilliseconds };
   const data = { Value: isOther ? Value : now.Data, Current: now.Data, Version: isNewer ? Version : undefined };
-  const warning = grantsNothingBeyond(now.ACL, ACL) ? '' : Note;
   const Reason = hindrance || undefined;
-  return [{ ...base, ...kind, ...data, Reason, Note: warning, isSafe: !isOther, otherwise }];
+  return [{ ...base, ...kind, ...data, Reason, Note: exposes ? Note : '', isSafe: !isOther, otherwise }];
+}
+
+/**
+ * Leaves out each new quota that would lie inside or around one that is not in the file. A znode counts only for the
+ * nearest quota, so the inner subtree would escape the outer limits.
+ * @param {Step[]} steps
+ * @param {Wanted[]} wanted
+ * @param {AbortSignal} signal
+ */
+async function skipNestedQuotas(steps, wanted, signal) {
+  const limits = `/${QUOTA_NAMES[1]}`;
+  const imported = new Set(wanted.map(({ Path }) => Path));
+  const created = new Map(steps.flatMap((one) => (one.Action === 'create' ? [[one.Path || '', one]] : [])));
+  for (const path of created.keys()) {
+    if (!isOfServers(path) || !path.endsWith(limits)) continue;
+    const folder = parentOf(path);
+    let isNested = false;
+    for (let above = parentOf(folder); above.length > QUOTA_ROOT.length; above = parentOf(above)) {
+      if (created.has(above) || imported.has(above + limits)) continue;
+      if ((await readZnode(above + limits, signal)) !== null) isNested = true;
+    }
+    if (!created.has(folder)) {
+      await walkSubtree({ path: folder, values: 'false' }, signal, ({ Path, Stat }) => {
+        if ((Path.endsWith(limits) || !Stat) && !imported.has(Path)) isNested = true;
+      });
+    }
+    for (const step of isNested ? QUOTA_NAMES.slice(1).map((part) => created.get(`${folder}/${part}`)) : []) {
+      if (step) step.Reason = 'this quota would be nested with another one';
+    }
+  }
 }
 
 /** @type {Importer<import('../data/archive.js').Znode>} */
@@ -254,6 +288,7 @@ const znodeImporter = {
         steps.push(...(now ? update(znode, now, !chosen) : await creations(znode, chosen, known, signal)));
       }
     }
+    await skipNestedQuotas(steps, wanted, signal);
     return steps;
   },
   write: (steps, job) => {
