@@ -31,14 +31,6 @@ package enum ValueSource {
         )
     }
 
-    /// The value of a new znode. Without an argument it is empty, whatever is piped in.
-    static func value(ofOptional argument: String?) throws(CommandFailure) -> Data {
-        if argument == nil, StandardInput.isRedirected {
-            Terminal.printError("the value is empty; to read it from standard input, add -")
-        }
-        return try value(of: argument ?? "")
-    }
-
     package static func bytes(of argument: String) throws(CommandFailure) -> Data {
         if argument.hasPrefix("@") {
             let path = String(argument.dropFirst())
