@@ -261,6 +261,8 @@ extension SurvivorTests {
         for path: ByteString in ["/living", "/gone"] { try close(path, in: live) }
         try live.delete("/gone")
         _ = try live.read { try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil) }
+        try past.machine.forgetMembers(skippingTo: live.index)
+        past.index = live.index
         try restore(saved, into: past)
         for path in ["/living", "/gone"] { #expect(try list(of: path, in: past) == Self.closed) }
     }
