@@ -67,7 +67,8 @@ struct UnpackedSnapshot {
     /// Repeats the running cluster's revocations in the state.
     /// - Throws: `RestoreError` if the snapshot must not be restored.
     mutating func decide(by live: StateSource) throws {
-        try live.read { view throws(StateError) in try source.decide(by: view, now: HostClock.wall())
+        try live.read { view throws(StateError) in
+            try source.decide(by: view, now: HostClock.wall())
         }
         if let reason = source.report.refusal { throw RestoreError.leaks(reason) }
         try ScratchFile.verify(environment)

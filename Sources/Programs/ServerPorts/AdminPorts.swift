@@ -111,7 +111,12 @@ package final class AdminPorts: Service {
         sources.value.withLock {
             if settings.bool(.zookeeperAdminRestore) {
                 $0.restore = { body, client, delaysLocks, lists throws(AdminFailure) in
-                    try await restore.run(body, from: client, delaysLocks: delaysLocks, lists: lists)
+                    try await restore.run(
+                        body,
+                        from: client,
+                        delaysLocks: delaysLocks,
+                        lists: lists
+                    )
                 }
             }
             $0.snapshot = settings.bool(.zookeeperAdminSnapshot) ? command : nil

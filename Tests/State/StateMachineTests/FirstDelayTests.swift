@@ -6,7 +6,8 @@ import Testing
 /// A cluster with another one's data granted the locks that the other had granted since.
 extension SurvivorTests {
     @Test(arguments: [ClusterLevel.fourteen, .fifteen])
-    func `only another cluster's snapshot raises the index to the clock`(level: ClusterLevel) throws {
+    func `only another cluster's snapshot raises the index to the clock`(level: ClusterLevel) throws
+    {
         let state = try Self.cluster("own", level: level)
         try restore(try save(state), into: state)
         #expect(state.machine.summary.clientIndex == state.index)
@@ -21,13 +22,17 @@ extension SurvivorTests {
             #expect(index > last + 1_000_000 && index < RestoredIndex.tooLong)
             #expect(RestoredIndex.first(above: last, now: Self.now + 1) > index)
         }
-        for now in [Int64.min, 0, .max] { #expect(RestoredIndex.first(above: 1 << 60, now: now) > 1 << 60) }
+        for now in [Int64.min, 0, .max] {
+            #expect(RestoredIndex.first(above: 1 << 60, now: now) > 1 << 60)
+        }
     }
 
     @Test func `the index does not fall when the clock passes a state that was ahead`() {
         let last: UInt64 = 3_300_000_000_000
         #expect(RestoredIndex.isAhead(last, at: Self.now))
-        let indexes = (0..<100).map { RestoredIndex.first(above: last, wasAhead: true, now: Self.now + $0 * 86_400_000) }
+        let indexes = (0..<100).map {
+            RestoredIndex.first(above: last, wasAhead: true, now: Self.now + $0 * 86_400_000)
+        }
         #expect(zip(indexes, indexes.dropFirst()).allSatisfy(<))
     }
 

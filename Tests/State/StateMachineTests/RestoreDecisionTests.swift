@@ -21,7 +21,9 @@ extension SurvivorTests {
     }
 
     private func logIn(_ secret: ByteString, in state: StateFixture) throws {
-        try state.apply(.acl(.setAuthMethod(AuthMethodDefinition(name: "m", type: "jwt"), isNew: true)))
+        try state.apply(
+            .acl(.setAuthMethod(AuthMethodDefinition(name: "m", type: "jwt"), isNew: true))
+        )
         var token = TokenDefinition(accessor: ByteString("of-\(secret)"), secret: secret)
         token.authMethod = "m"
         try state.apply(.acl(.writeToken(WriteToken(token, isNew: true))))

@@ -23,7 +23,9 @@ final class StateFixture {
     static let session = SessionID(0x42)
     static let open = ACLCodec.open
 
-    init(mapBytes: Int = 64 << 20, isBuffered: Bool = false, copying other: StateFixture? = nil) throws {
+    init(mapBytes: Int = 64 << 20, isBuffered: Bool = false, copying other: StateFixture? = nil)
+        throws
+    {
         var template = Array("/tmp/roost-state-\(String(repeating: "X", count: 6))".utf8CString)
         directory = unsafe template.withUnsafeMutableBufferPointer { buffer in
             guard let start = buffer.baseAddress, let made = unsafe mkdtemp(start) else {

@@ -78,11 +78,16 @@ extension SurvivorTests {
             try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil)
         }
         #expect(report.refusal == nil && report.lines.count == 2)
-        for path in ["/a", "/gone", "/opened"] { #expect(try list(of: path, in: past) == Self.closed) }
+        for path in ["/a", "/gone", "/opened"] {
+            #expect(try list(of: path, in: past) == Self.closed)
+        }
         try expectNoFlaw(in: past)
     }
 
-    @Test(arguments: ["own", "other"] as [ByteString], [nil, .present, .snapshot] as [ListChoice?])
+    @Test(
+        arguments: ["own", "other"] as [ByteString],
+        [nil, .present, .snapshot] as [ListChoice?]
+    )
     func `the narrower list counts, and the user chooses between others`(
         cluster: ByteString,
         choice: ListChoice?
@@ -104,8 +109,12 @@ extension SurvivorTests {
             return
         }
         #expect(try restore(saved).contains("keeps its later access list: znode /narrowed"))
-        for path in ["/widened", "/narrowed"] { #expect(try list(of: path, in: live) == Self.closed) }
-        #expect(try list(of: "/changed", in: live) == (choice == .present ? after : before)["/changed"])
+        for path in ["/widened", "/narrowed"] {
+            #expect(try list(of: path, in: live) == Self.closed)
+        }
+        #expect(
+            try list(of: "/changed", in: live) == (choice == .present ? after : before)["/changed"]
+        )
     }
 
     enum Removal: CaseIterable { case deleted, createdAgain, restoredAway }
@@ -220,7 +229,9 @@ extension SurvivorTests {
     }
 
     @Test(arguments: [false, true])
-    func `a znode that is created again with a narrower list stops the last step`(wasOpen: Bool) throws {
+    func `a znode that is created again with a narrower list stops the last step`(wasOpen: Bool)
+        throws
+    {
         try live.create("/db", acl: wasOpen ? [.open] : Self.closed + Self.only("reader"))
         let outcome = try race(try save(live)) {
             try live.delete("/db")
@@ -250,7 +261,9 @@ extension SurvivorTests {
         for path: ByteString in ["/db", "/owned"] { try close(path, in: live) }
         try live.delete("/db")
         try live.create("/db", flags: 1, session: Self.first)
-        _ = try live.read { try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil) }
+        _ = try live.read {
+            try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil)
+        }
         for path in ["/db", "/owned"] { #expect(try list(of: path, in: past) == Self.closed) }
     }
 
@@ -260,7 +273,9 @@ extension SurvivorTests {
         let saved = try save(live)
         for path: ByteString in ["/living", "/gone"] { try close(path, in: live) }
         try live.delete("/gone")
-        _ = try live.read { try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil) }
+        _ = try live.read {
+            try past.machine.repeatRevocations(of: $0, revivesTokens: false, lists: nil)
+        }
         try past.machine.forgetMembers(skippingTo: live.index)
         past.index = live.index
         try restore(saved, into: past)

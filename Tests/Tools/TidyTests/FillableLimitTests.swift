@@ -11,7 +11,7 @@ import Testing
         "treeCountMax", "uploadHeldBytesMax", "queuedReadsMax", "auditedFailuresMax", "repeatsMax",
         "reapedMax", "outlivedMax",
         // Caches, whose overflow no client sees.
-        "rememberedMax", "heldOutputsMax",
+        "rememberedMax", "heldOutputsMax", "verdictsMax",
         // Searches end within seconds.
         "historySearchesMax",
     ]

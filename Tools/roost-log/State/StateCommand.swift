@@ -108,7 +108,9 @@ struct StateCommand: ParsableCommand {
             throw ValidationError("--lists must be present or snapshot")
         }
         if reviveTokens, lists == ListChoice.present.rawValue {
-            throw ValidationError("--revive-tokens takes all past lists, so it excludes --lists present")
+            throw ValidationError(
+                "--revive-tokens takes all past lists, so it excludes --lists present"
+            )
         }
         let selects = !(kind + names.znode + names.key + names.session).isEmpty || find != nil
         if selects || limit != nil, writeDirectory != nil || writeSnapshot != nil {

@@ -32,7 +32,10 @@ struct DirectoryRestore {
     func create(_ directory: String, as beginning: SnapshotRestore.Beginning, asJSON: Bool) throws {
         let (state, differences) = try options.reading(path) { backups in
             var dated = beginning
-            dated.savedAt = max(backups.time(at: backups.chain.last) ?? 0, backups.snapshots.last?.head.time ?? 0)
+            dated.savedAt = max(
+                backups.time(at: backups.chain.last) ?? 0,
+                backups.snapshots.last?.head.time ?? 0
+            )
             return try SnapshotRestore.restore(to: directory, as: dated) { scratch in
                 let (replay, differences) = try replay(backups, scratch: scratch)
                 return (replay.state, (RebuiltState(replay), differences))
@@ -65,7 +68,8 @@ struct DirectoryRestore {
     /// - Returns: nil if `isWanted` declines.
     func sending(
         scratch: String,
-        if isWanted: (RebuiltState, _ snapshot: String, _ differences: [String]) async throws -> Bool,
+        if isWanted: (RebuiltState, _ snapshot: String, _ differences: [String]) async throws ->
+            Bool,
         by send: (_ snapshot: String) async throws -> RunningRestore
     ) async throws -> RunningRestore? {
         let folder = "\(scratch)/roost-restore-\(UUID().uuidString)"

@@ -60,8 +60,8 @@ struct RestoreConsent: ParsableArguments {
         )
     }
 
-    /// Has the server check the snapshot as for a restore. `?stale` makes a server that knows no dry
-    /// run refuse the request, instead of restoring.
+    /// Has the server check the snapshot as for a restore. `?stale` makes a server that knows no
+    /// dry run refuse the request, instead of restoring.
     /// - Returns: what would not be as the snapshot has it.
     private static func rehearse(_ path: String, _ choices: RestoreChoices, at client: ConsulClient)
         async throws -> [String]

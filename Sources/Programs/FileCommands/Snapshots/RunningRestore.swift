@@ -38,7 +38,9 @@ package struct RunningRestore: Encodable {
             defer { pieces.endProgress() }
             response = try await client.stream(request, upload: .stream(pieces, length: .unknown))
         } catch {
-            if case .unreachable = error, pieces.isAtEnd, !query.contains(where: { $0.0 == "dry-run" }) {
+            if case .unreachable = error, pieces.isAtEnd,
+                !query.contains(where: { $0.0 == "dry-run" })
+            {
                 Terminal.printError(
                     "The whole snapshot was sent, so the restore may have taken effect. Repeat it "
                         + "when the cluster serves."

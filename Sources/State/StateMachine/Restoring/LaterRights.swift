@@ -6,7 +6,7 @@ internal import LogCommands
 /// revocation, even a new link to a policy that denies. So from level 14 on a restore keeps the
 /// later version of each object, with what it links to, and brings back none that was deleted.
 ///
-/// Level 14 applies these rules in the log (`Legacy/AppliedRights`), and there they must not change.
+/// Level 14 applies these rules in the log (`Legacy/AppliedRights`), where they must not change.
 struct LaterRights {
     private let descent: Descent
     /// Gets the names of the objects that differ, unless it is nil.

@@ -10,7 +10,9 @@ struct LockCounts {
     init(of later: borrowing StateView, beside environment: Environment) throws(StateError) {
         let keys = SpillList(beside: environment)
         try later.scan(RawSpan(), in: later.tables.keys) { key, row throws(StateError) in
-            guard let count = (try? KeyRow(decoding: row))?.lockIndex, count > 0 else { return true }
+            guard let count = (try? KeyRow(decoding: row))?.lockIndex, count > 0 else {
+                return true
+            }
             var writer = ByteWriter(reserving: 8 + key.byteCount)
             writer.integer(count)
             writer.append(key)

@@ -73,7 +73,9 @@ extension ApplyTransaction {
         let place = transaction.environment
         try mergeRevocations(of: later)
         try raise(try LockCounts(of: later, beside: place))
-        if summary.level >= .fourteen { try rememberDisplaced(try later.changedForms(beside: place)) }
+        if summary.level >= .fourteen {
+            try rememberDisplaced(try later.changedForms(beside: place))
+        }
         guard summary.level >= .fifteen else { return }
         try mergeRemovedLists(of: later)
         try remember(try DisplacedLists(of: later, beside: place))

@@ -94,7 +94,9 @@ struct RestoreCondition {
         else { return }
         if lastList?.id != present.acl {
             var list: [UInt8] = []
-            do { list = ACLCodec.encode(try live.aclEntries(present.acl)) } catch .damaged { return }
+            do { list = ACLCodec.encode(try live.aclEntries(present.acl)) } catch .damaged {
+                return
+            }
             lastList = (present.acl, Array(SHA256.hash(data: list)), XXH64.hash(list))
         }
         guard let list = lastList else { return }

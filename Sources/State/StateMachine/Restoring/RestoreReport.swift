@@ -56,9 +56,8 @@ public struct RestoreReport: Sendable {
             let rest = names.count - names.first.count
             // A second decision may name an object again.
             var seen: Set<String> = []
-            return (names.first.filter { seen.insert($0).inserted } + (rest > 0 ? ["\(rest) more"] : [])).map {
-                "\(fate.rawValue): \($0)"
-            }
+            let distinct = names.first.filter { seen.insert($0).inserted }
+            return (distinct + (rest > 0 ? ["\(rest) more"] : [])).map { "\(fate.rawValue): \($0)" }
         }
     }
 

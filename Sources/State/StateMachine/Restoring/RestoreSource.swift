@@ -57,7 +57,9 @@ public struct RestoreSource: Sendable {
             && max(end.clientIndex, summary.clientIndex) < RestoredIndex.tooLong
         guard !revivesTokens else { return }
         var terms = Reconciliation(lineage: lineage, scope: scope, savedLevel: savedLevel)
-        (terms.lists, terms.isRunning, terms.isOverruled) = (lists, true, summary.level == .fourteen)
+        (terms.lists, terms.isRunning, terms.isOverruled) = (
+            lists, true, summary.level == .fourteen
+        )
         let machine = try Machine(environment: environment, tables: tables)
         try machine.edit(at: end.clientIndex) { batch throws(StateError) in
             _ = try batch.reconcile(with: live, terms, &report)

@@ -115,7 +115,8 @@ extension ApplyTransaction {
         guard (terms?.decision != nil) == (summary.level >= .fifteen) else {
             return .invalid("the restore was not prepared for the cluster's level")
         }
-        guard max(snapshot.clientIndex, terms?.decision?.foreignIndex ?? 0) <= RestoreLimits.indexMax
+        guard
+            max(snapshot.clientIndex, terms?.decision?.foreignIndex ?? 0) <= RestoreLimits.indexMax
         else {
             return .invalid("the snapshot's index is too high")
         }

@@ -43,15 +43,18 @@ extension ApplyTransaction {
                 survivors.lists = try laterLists(than: staging, lineage)
             }
             if summary.level >= .fifteen {
- survivors.changedLists = try DisplacedLists(of: view, beside: transaction.environment)
-}
+                survivors.changedLists = try DisplacedLists(
+                    of: view,
+                    beside: transaction.environment
+                )
+            }
         }
         guard staging.scope.hasConsulData else { return survivors }
         survivors.locks = try saveLocks()
         survivors.performer = try performingToken()
         if summary.level >= .fourteen {
-survivors.changedForms = try view.changedForms(beside: transaction.environment)
-}
+            survivors.changedForms = try view.changedForms(beside: transaction.environment)
+        }
         if summary.level >= .fifteen {
             survivors.lockCounts = try LockCounts(of: view, beside: transaction.environment)
         }

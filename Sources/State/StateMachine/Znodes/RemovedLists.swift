@@ -12,8 +12,8 @@ package import LogCommands
 /// "removed" 02                            the number of lists that the ring has taken, UInt64
 /// "removed" 03 hash of a list             the number of its users UInt64, the list (`ACLCodec`)
 /// ```
-/// A hash is the first half of a SHA-256. A full ring forgets its oldest list. Changing a limit needs
-/// a new level.
+/// A hash is the first half of a SHA-256. A full ring forgets its oldest list. Changing a limit
+/// needs a new level.
 struct RemovedList: Equatable {
     /// The index of the entry that removed the znode.
     let index: UInt64
@@ -140,8 +140,8 @@ extension StateView {
         return row
     }
 
-    /// A list as `RemovedList` keeps it; nil if a restored snapshot has left it missing or malformed,
-    /// since an error would stop every member.
+    /// A list as `RemovedList` keeps it; nil if a restored snapshot has left it missing or
+    /// malformed, since an error would stop every member.
     func listToRemember(_ id: ACLID) throws(StateError) -> [UInt8]? {
         do { return RemovedList.encoded(try aclEntries(id)) } catch .damaged { return nil }
     }
