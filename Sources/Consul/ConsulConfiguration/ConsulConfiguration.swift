@@ -7,11 +7,12 @@
 // the host's addresses are a parameter.
 //
 // Map: `Keys` has the keys that Consul knows (`KnownKeys`), reads them from a parsed
-// value (`KeyReader`) and merges files (`MergedKeys`). `ConsulFlags` are the command line,
-// `ConsulFiles` finds and reads the files. `SettingTranslation` says what the keys are here, also
-// those of addresses (`AddressTranslation`) and TLS (`SecurityTranslation`); `Templates` evaluates
-// address templates. `ConsulDefinitions` are the services, checks and watches (`WatchDefinition`)
-// of the files, and `DefinitionWarnings` finds those that cannot work.
+// value (`KeyReader`), refuses repeats (`LostValues`) and merges files (`MergedKeys`).
+// `ConsulFlags` are the command line, `ConsulFiles` finds and reads the files. `SettingTranslation`
+// says what the keys are here, also those of addresses (`AddressTranslation`) and TLS
+// (`SecurityTranslation`); `Templates` evaluates address templates. `ConsulDefinitions` are the
+// services, checks and watches (`WatchDefinition`) of the files, and `DefinitionWarnings` finds
+// those that cannot work.
 
 package enum SourceError: Error, Equatable, CustomStringConvertible, Sendable {
     /// A command line that Consul refuses too.

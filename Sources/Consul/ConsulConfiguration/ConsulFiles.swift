@@ -165,30 +165,11 @@ package struct ConsulFiles {
         }
         texts.append(text)
         let reader = try KeyReader(value, file: file)
-        // As in Consul, a block that a later one replaces may be invalid.
-        let all = (try? KeyReader(withRepeats, file: file)) ?? reader
-        try Self.refuseLostAccessKeys(among: all.assignments, kept: reader.assignments)
+        // As in Consul, a text of HCL that begins with a brace is JSON.
+        let isJSON = text.first { !$0.isWhitespace } == "{"
+        try LostValues.refuse(in: withRepeats, file: file, joinsCollections: !isJSON)
         for assignment in reader.assignments { keys.add(assignment) }
         for definition in reader.definitions { try definition.add(to: &definitions) }
-    }
-
-    /// Refuses a file that overrides its own key of ACLs, TLS or encryption. Consul takes the last
-    /// value without a word, even `allow` after `deny`.
-    private static func refuseLostAccessKeys(
-        among all: [Assignment],
-        kept: [Assignment]
-    ) throws(SourceError) {
-        let last = Dictionary(kept.map { ($0.key, $0.value.single.content) }) { _, later in later }
-        for assignment in all
-        where ["acl", "tls.", "encrypt"].contains(where: assignment.key.hasPrefix) {
-            let content = assignment.value.single.content
-            switch content {
-            case .text, .flag: if last[assignment.key] == content { continue }
-            case .null, .number, .list, .block: continue
-            }
-            let reason = "\(assignment.key) or its block is given again in this file; keep one"
-            throw .invalid(place: assignment.place, reason: reason)
-        }
     }
 
     private static func isDirectory(_ path: String) throws(SourceError) -> Bool {

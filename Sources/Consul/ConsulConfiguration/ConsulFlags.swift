@@ -39,6 +39,8 @@ package struct ConsulFlags: Equatable, Sendable {
             guard Self.isKnown(name) else { throw Self.unknown(word, named: name, others: others) }
             try read(name, attached: value, rest: &words)
         }
+        // The entry script of Consul's image puts its own -data-dir before the user's.
+        try LostValues.refuse(among: assignments.filter { $0.key != "data_dir" })
     }
 
     private mutating func read(

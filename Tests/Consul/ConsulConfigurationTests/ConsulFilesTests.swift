@@ -96,6 +96,47 @@ import Testing
         #expect(shown.contains(told), "\(shown)")
     }
 
+    @Test(arguments: [
+        #"acl { default_policy = "deny" default_policy = "allow" }"#,
+        #"{"acl": {"default_policy": "deny"}, "acl": {"enabled": true}}"#,
+        #"encrypt = "hush" encrypt = """#,
+        #"{"http_config": {"allow_write_http_from": ["10.0.0.0/8"]}, "http_config": {}}"#,
+        #"{"retry_join": ["a"], "retry_join": ["b"]}"#,
+        #"client_addr = "127.0.0.1" client_addr = "0.0.0.0""#,
+        #"client_addr = "127.0.0.1" Client_Addr = "0.0.0.0""#,
+        #"acl_default_policy = "deny" acl { default_policy = "allow" }"#,
+        #"acl_master_token = "hush" acl { tokens { master = "b" } }"#,
+        #"ports { http = -1 http = 8500 }"#, #"{"bootstrap": true, "bootstrap": null}"#,
+        #"{"service": {"name": "a"}, "service": {"name": "b"}}"#,
+        #"services = [{ name = "a" port = 1 port = 2 }]"#,
+    ])
+    func `a file may not replace its own value`(_ text: String) throws {
+        let shown = try problem(["-hcl", text])
+        #expect(shown.hasPrefix("-hcl:1: ") && shown.contains("is given again"), "\(shown)")
+        #expect(!shown.contains("hush"))
+    }
+
+    @Test(arguments: [
+        #"server = true server = true ui = true ui_config { enabled = true }"#,
+        #"retry_join = ["a"] retry_join = ["b"] start_join = ["c"]"#,
+        #"service { name = "a" } service { name = "b" }"#,
+        #"{"ports": {"dns": 1}, "ports": {"dns": 1, "http": 2}, "ui": null, "ui": true}"#,
+        #"{"retry_join": ["a"], "retry_join": ["b", "a"], "acl": {}, "acl": {"enabled": true}}"#,
+    ])
+    func `a repeat that loses nothing is accepted`(_ text: String) throws {
+        _ = try ConsulFiles(ConsulFlags(["-hcl", text]))
+    }
+
+    @Test func `a flag may not replace another, but for the directory of an image`() throws {
+        let shown = try problem(["-client", "127.0.0.1", "-client=0.0.0.0"])
+        #expect(shown.hasPrefix("-client: client_addr is given again"))
+        #expect(try problem(["-node-meta=a:1", "-node-meta=a:2"]).contains("node_meta.a is given"))
+        let words = [
+            "-ui", "-ui", "-data-dir=/a", "-data-dir=/b", "-node-meta=a:1", "-node-meta=b:2",
+        ]
+        #expect(try read(words).values[.dataDir]?.text == "/b")
+    }
+
     @Test func `a file that cannot be read is told by its path`() throws {
         #expect(try problem(["-config-file", "/nowhere/a.hcl"]) == "/nowhere/a.hcl: no such file")
         let latin = Array("node_name = \"n".utf8) + [0xe9] + Array("\"".utf8)

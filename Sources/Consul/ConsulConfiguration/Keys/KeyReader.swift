@@ -33,6 +33,7 @@ struct KeyReader {
         }
         assignments.removeAll { $0.value.content == .null }
         renamed.removeAll { $0.value.content == .null }
+        try LostValues.refuse(among: renamed + assignments)
         let given = Set(assignments.map(\.key))
         assignments += renamed.filter { renamed in
             KnownKeys.all[renamed.key]?.kind == .texts || !given.contains(renamed.key)

@@ -44,7 +44,7 @@ enum KnownKeys {
         }
     )
 
-    /// Old names of keys. The new name wins within a file.
+    /// Old names of keys.
     static let renamed: [String: String] = [
         "acl_agent_master_token": "acl.tokens.agent_recovery",
         "acl.tokens.agent_master": "acl.tokens.agent_recovery",
