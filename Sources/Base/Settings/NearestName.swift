@@ -10,9 +10,9 @@ package enum NearestName {
         return nearest.name
     }
 
-    /// Whether the names are at most one edit apart. Two edits can turn PORT into CERT.
-    static func isSlip(_ name: String, of meant: String) -> Bool {
-        distance(letters(name), letters(meant)) <= 1
+    /// Whether the names are at most so many edits apart. Two edits can turn PORT into CERT.
+    package static func isSlip(_ name: String, of meant: String, editsMax: Int = 1) -> Bool {
+        distance(letters(name), letters(meant)) <= editsMax
     }
 
     /// Makes `--http-port`, `http_port` and `HTTPPort` equal.

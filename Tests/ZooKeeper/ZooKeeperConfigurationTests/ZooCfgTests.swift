@@ -313,9 +313,30 @@ import Testing
     @Test(arguments: [
         ("enforce.auth.enabled=true\nenforce.auth.enabled=false\n", "is set again"),
         ("sessionRequireClientSASLAuth=yes\n", "true or false"),
+        ("sessionRequireClientSaslAuth=true\n", "write sessionRequireClientSASLAuth,"),
+        ("sessionRequireClientSASLAuthentication=true\n", "write sessionRequireClientSASLAuth,"),
+        ("zookeeper.sessionRequireClientSASLAuth=true\n", "write sessionRequireClientSASLAuth,"),
+        ("enforce.auth.enable=true\n", "write enforce.auth.enabled,"),
+        ("enforceAuthScheme=sasl\n", "write enforce.auth.schemes,"),
+        ("quorum.auth.enableSASL=true\n", "write quorum.auth.enableSasl,"),
+        ("clientPortAdress=127.0.0.1\n", "write clientPortAddress,"),
     ])
     func `a demand for authentication is never dropped`(_ lines: String, _ told: String) {
         #expect(Machine(Machine.standalone + lines).refusal.contains(told))
+    }
+
+    @Test func `a misspelt flag of Java that restricts is refused too`() {
+        var machine = Machine(Machine.standalone)
+        machine.environment["JVMFLAGS"] = "-Dzookeeper.enforce.auth.enable=true"
+        #expect(machine.refusal.contains("write enforce.auth.enabled,"))
+    }
+
+    @Test(arguments: [
+        "enforce.auth.enable=false", "skipAcl=yes", "ssl.quorum.clientAuth=need",
+        "clientPortAddress=127.0.0.1\nzookeeper.clientPortAddress=127.0.0.1",
+    ])
+    func `a misspelt key that leaves nothing open is no error`(_ lines: String) {
+        #expect(Machine(Machine.standalone + lines).refusal == "")
     }
 
     @Test func `Bitnami takes the flags of the JVM from a file too`() throws {

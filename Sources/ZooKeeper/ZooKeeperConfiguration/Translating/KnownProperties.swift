@@ -50,13 +50,31 @@ enum KnownProperties {
     /// Whether the key's value decides who is served.
     static func decidesAccess(_ key: String) -> Bool { accessKeys.contains(key) }
 
-    private static let accessKeys = Set(
-        """
-        skipACL sessionRequireClientSASLAuth enforce.auth.enabled enforce.auth.schemes
-        allowSaslFailedClients ssl.clientAuth sslQuorum quorum.auth.enableSasl
-        quorum.auth.serverRequireSasl client.portUnification superUser
-        DigestAuthenticationProvider.superDigest X509AuthenticationProvider.superUser
+    /// The key that keeps clients or servers out, and that this unknown one probably means. Longer
+    /// keys may have more slips. A misspelt key that grants something leaves the server closed.
+    static func restriction(misspeltAs key: String) -> String? {
+        guard uses[key] == nil else { return nil }
+        func letters(_ name: String) -> String {
+            name.lowercased().trimmingPrefix("zookeeper.").filter { $0.isLetter || $0.isNumber }
+        }
+        let given = letters(key)
+        return (demands + ["clientPortAddress", "secureClientPortAddress"]).first { meant in
+            let (wanted, editsMax) = (letters(meant), 1 + meant.count / 12)
+            return NearestName.isSlip(given, of: wanted, editsMax: editsMax)
+                || editsMax > 2 && given.hasPrefix(wanted)
+        }
+    }
+
+    private static let demands = """
+        sessionRequireClientSASLAuth enforce.auth.enabled enforce.auth.schemes ssl.clientAuth
+        sslQuorum quorum.auth.enableSasl quorum.auth.serverRequireSasl
         """.words
+    private static let accessKeys = Set(
+        demands
+            + """
+            skipACL allowSaslFailedClients client.portUnification superUser
+            DigestAuthenticationProvider.superDigest X509AuthenticationProvider.superUser
+            """.words
     )
 
     /// Refuses the values of zoo.cfg that ZooKeeper refuses.

@@ -22,6 +22,7 @@ struct ZooCfgTranslation {
         self.host = host
         result.notes = file.warnings
         collectKeys()
+        try refuseMisspeltRestrictions()
         for property in keys.all { try translate(property) }
         try translateDirectories()
         translateWords()
@@ -92,6 +93,19 @@ struct ZooCfgTranslation {
             } else {
                 keys.set(property)
             }
+        }
+    }
+
+    /// ZooKeeper ignores such a key, and so is more open than the file's author believes.
+    private func refuseMisspeltRestrictions() throws(ConfigurationError) {
+        for property in keys.all + file.keys.all.filter({ $0.key.hasPrefix(Self.prefix) }) {
+            let value = property.value.lowercased()
+            guard let meant = KnownProperties.restriction(misspeltAs: property.key),
+                !["false", "0.0.0.0", keys[meant]?.value.lowercased()].contains(value)
+            else { continue }
+            throw property.invalid(
+                "ZooKeeper has no such key, so it protects nothing; write \(meant), or remove it"
+            )
         }
     }
 
