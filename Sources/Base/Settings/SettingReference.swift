@@ -73,6 +73,8 @@ package enum SettingReference {
         - `null` in the file leaves a setting at its default.
         - An unknown key in the file is an error. An unknown `ROOST_` variable causes a warning,
           or an error if it looks like a misspelt security setting.
+        - An empty variable is an error if it would remove a security setting or a port's
+          address that a file sets.
         - A duration or size may have a unit, such as `24h`, `500 ms` or `1.5 GiB`.
         - A Boolean flag without a value means true.
         - Port 0 picks any free port, and the log says which.

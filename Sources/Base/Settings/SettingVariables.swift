@@ -37,6 +37,27 @@ package struct SettingVariables: Sendable {
         }
     }
 
+    /// Refuses an empty variable that would remove a protection or a port's address of a file.
+    /// Templates leave such variables behind when they have no value for them.
+    package static func refuseEmpty(
+        among own: [Setting: GivenValue],
+        over layer: [Setting: GivenValue]
+    ) throws(ConfigurationError) {
+        func isBlank(_ text: String) -> Bool { text.allSatisfy { $0.isWhitespace || $0 == "," } }
+        let binds = Setting.all.filter { $0.key.lowercased().hasSuffix("bind") }
+        for setting in protectingSettings + binds {
+            guard let given = own[setting], given.source == .environment, isBlank(given.text),
+                let hidden = layer[setting], !isBlank(hidden.text),
+                hidden.source != .zooKeeperDefault
+            else { continue }
+            if case .consulDefault = hidden.source { continue }
+            let reason =
+                "is empty, and would remove the value from \(hidden.source); unset the variable, "
+                + "or give \(setting.flag) '' if that is meant"
+            throw .file(path: setting.variable, reason: reason)
+        }
+    }
+
     /// - Parameter name: the variable's name without the prefix, which would make all names
     ///   similar.
     private mutating func judge(_ name: String, isEmpty: Bool, for reader: Reader) {
@@ -61,8 +82,7 @@ package struct SettingVariables: Sendable {
         if reader == .serverOrAgent {
             let families = ["ACL_", "JAAS_", "KERBEROS_", "SASL_", "TLS_"]
             if families.contains(where: name.hasPrefix) { return true }
-            let rows = Setting.securityRows + Setting.accessRows + Setting.authenticationRows
-            protecting = names(of: rows + [.allowWriteHttpFrom, .auditFile, .zooCfg])
+            protecting = names(of: protectingSettings)
         }
         return protecting.contains {
             name.hasPrefix($0 + "_") || $0 == nearest && NearestName.isSlip(name, of: $0)
@@ -81,6 +101,10 @@ package struct SettingVariables: Sendable {
             || name.hasSuffix("_PORT") && value.contains("://")
             || name.contains("_PORT_") && name.contains(/_PORT_[0-9]+_(TCP|UDP|SCTP)/)
     }
+
+    private static let protectingSettings =
+        Setting.securityRows + Setting.accessRows + Setting.authenticationRows
+        + [.allowWriteHttpFrom, .auditFile, .zooCfg]
 
     private static let ofClientsProtection = [
         "CACERT", "CAPATH", "CLIENT_CERT", "CLIENT_KEY", "HTTP_AUTH", "HTTP_SSL",

@@ -40,7 +40,7 @@ extension ServerConfiguration {
         }
         return commonWarnings + roleWarnings + reachWarnings + peerPortWarnings + accessWarnings
             + jaasWarnings + addressSpaceWarnings + Self.warnings(of: .process)
-            + statedMemoryWarnings + zooKeeperWarnings
+            + statedMemoryWarnings + zooKeeperWarnings + growthWarnings
     }
 
     private var agentWarnings: [String] {
@@ -94,6 +94,14 @@ extension ServerConfiguration {
         if security.peers == .require, security.peerKeys.hasKey {
             if agentRequirement == .tlsAndKey { return [] }
             return ["the peer key (encrypt) is not used: nodes must have certificates instead"]
+        }
+        if isPeerPortConfined {
+            return [
+                "the peer port has no key, so it listens only on loopback: no agent can use this "
+                    + "server, and only its machine's users could bypass its protection; give the "
+                    + "server and its agents one key (\(Setting.peerKeyFile.flag) or encrypt), and "
+                    + "restart it; see secure/Securing.md"
+            ]
         }
         guard warnsOfOpenPeerPort else {
             return security.peerKeys.warnings

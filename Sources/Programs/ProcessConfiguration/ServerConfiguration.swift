@@ -30,6 +30,8 @@ package struct ServerConfiguration: Sendable {
     package var isNameGiven: Bool
     package var dataDirectory: String
     package var bind: String
+    /// Whether the peer port listens on loopback instead of `bind`; see `AccessRefusals`.
+    private(set) var isPeerPortConfined = false
     /// Where clients' ports listen.
     package var clientAddresses: ClientAddresses
     /// The ports for clients; each is nil if it is disabled.
@@ -91,6 +93,7 @@ package struct ServerConfiguration: Sendable {
             if let consul { try configuration.adopt(consul) }
             configuration.zooCfg = zooCfg
             configuration.ensemble.followsEnsemble = zooCfg?.dynamicFile != nil
+            configuration.isPeerPortConfined = configuration.needsConfinedPeerPort
             return configuration
         } catch { throw error.withSource(in: settings) }
     }
@@ -278,6 +281,9 @@ package struct ServerConfiguration: Sendable {
         guard case .number(peerPort) = Setting.peerPort.defaultValue else { return peerPort }
         return ownMember?.address.port ?? peerPort
     }
+
+    /// Where the peer port listens.
+    var peerBind: String { isPeerPortConfined ? "127.0.0.1" : bind }
 
     /// What peers use to reach this node, unless `cluster` names it.
     var ownAddress: HostPort { HostPort(host: advertise, port: ownPeerPort) }

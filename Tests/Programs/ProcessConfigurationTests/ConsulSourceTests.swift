@@ -55,19 +55,63 @@ import Testing
         #expect(try load(text).settings.aclAllowsByDefault)
     }
 
+    @Test func `an empty variable may not remove a file's protection`() throws {
+        let text = Self.usual + #" http_config { allow_write_http_from = ["10.0.0.0/8"] }"#
+        let file = #"{"zookeeperRequireAuth": "digest", "join": "10.0.0.1"}"#
+        func refusal(_ name: String, flags: [Setting: String] = [:]) -> String {
+            do { _ = try load(text, flags: flags, file: file, environment: [name: ""]) } catch {
+                return "\(error)"
+            }
+            return ""
+        }
+        for name in ["ROOST_ZOOKEEPER_REQUIRE_AUTH", "ROOST_ALLOW_WRITE_HTTP_FROM"] {
+            #expect(refusal(name).hasPrefix("\(name): is empty, and would remove the value from /"))
+        }
+        #expect(refusal("ROOST_ZOOKEEPER_REQUIRE_AUTH", flags: [.zookeeperRequireAuth: ""]) == "")
+        #expect(refusal("ROOST_PEER_KEY") == "" && refusal("ROOST_JOIN") == "")
+    }
+
+    private static let single = """
+        data_dir = "/x" server = true bootstrap = true bind_addr = "10.0.0.1"
+
+        """
+
     @Test(arguments: [
-        #"acl { default_policy = "deny" default_policy = "allow" }"#,
-        #"{"acl": {"default_policy": "deny"}, "acl": {"enabled": true}}"#,
-        #"encrypt = "a" encrypt = """#,
+        ("", "127.0.0.1"), (#"retry_join = ["10.0.0.1"]"#, "127.0.0.1"),
+        (#"encrypt = "AAAAAAAAAAAAAAAAAAAAAA==""#, "10.0.0.1"),
+        (#"retry_join = ["10.0.0.2"]"#, nil),
     ])
-    func `a file may not override its own keys of access`(_ text: String) throws {
-        #expect(
-            try problem(text).hasSuffix("given again in this file; keep one")
+    func `a single server that denies keeps a peer port without a key on loopback`(
+        _ line: String,
+        _ host: String?
+    ) throws {
+        let server = try load(
+            Self.single + #"acl { enabled = true default_policy = "deny" } "# + line
         )
+        #expect(((try? server.checkAccess()).map { server.peerBind }) == host)
+        #expect(
+            server.warnings.contains { $0.contains("only on loopback") } == (host == "127.0.0.1")
+        )
+        #expect(server.staysSingle)
+        #expect(try load(Self.single + line).peerBind == "10.0.0.1")
+    }
+
+    @Test(arguments: [
+        (#""10.0.0.2", "10.0.0.3""#, true, true), (#""second", "third""#, true, false),
+        (#""10.0.0.1", "own-name""#, false, false),
+    ])
+    func `a server that bootstraps alone is told that the others cannot join`(
+        _ seeds: String,
+        _ isWarned: Bool,
+        _ fails: Bool
+    ) throws {
+        let server = try load(Self.single + "retry_join = [\(seeds)]")
+        #expect(server.warnings.contains { $0.contains("would wait for ever") } == isWarned)
+        #expect(((try? server.checkGrowth()) == nil) == fails)
     }
 
     @Test func `a list of networks that may join needs a closed peer port`() throws {
-        let text = Self.usual + #" serf_lan_allowed_cidrs = ["10.0.0.0/8"]"#
+        let text = Self.usual + #" serf_lan_allowed_cidrs = ["10.0.0.0/8"] bootstrap_expect = 3"#
         let open = try load(text, flags: [.bind: "10.0.0.1"])
         #expect(throws: ConfigurationError.self) { try open.checkAccess() }
         try load(text, flags: [.bind: "10.0.0.1", .peerKeyFile: "key"]).checkAccess()

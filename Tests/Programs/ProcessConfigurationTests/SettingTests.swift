@@ -205,7 +205,7 @@ import Testing
         func refuses(_ policy: String, in cluster: ACLMode) throws -> Bool {
             let usual: [Setting: String] = [
                 .tlsCa: "ca", .tlsCert: "certificate", .tlsKey: "key", .bind: "0.0.0.0",
-                .aclEnabled: "true", .aclDefaultPolicy: policy,
+                .aclEnabled: "true", .aclDefaultPolicy: policy, .join: "10.0.0.2",
             ]
             let settings = try read(flags: given.merging(usual) { given, _ in given }).settings
             return (try? settings.checkAccess(cluster: Protection(acls: cluster))) == nil

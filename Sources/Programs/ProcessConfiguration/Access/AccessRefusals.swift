@@ -11,15 +11,7 @@ extension ServerConfiguration {
     package func checkAccess(cluster: Protection = .open) throws(ConfigurationError) {
         guard role == .server else { return }
         try checkImportedTokens()
-        guard admitsAnyServerUnasked else { return }
-        let bypassed: String
-        if protection.configured.raised(to: cluster).acls == .deny {
-            bypassed = "the default policy deny"
-        } else if consul?.restrictsMembers == true {
-            bypassed = "serf_lan_allowed_cidrs, which Roost lacks"
-        } else {
-            return
-        }
+        guard !isPeerPortConfined, let bypassed = bypassedProtection(in: cluster) else { return }
         let reason = """
             anyone who reaches it could join and get all data, despite \(bypassed). Make a key \
             with openssl rand -base64 32 >peer.key, and give it to all servers and agents as \
@@ -28,6 +20,21 @@ extension ServerConfiguration {
             \(Setting.peerKeyVerifyIncoming.flag) false (or encrypt_verify_incoming)
             """
         throw .file(path: "the peer port is open at \(bind)", reason: reason)
+    }
+
+    /// Whether the peer port would bypass a protection, and no other server needs it. Such a server
+    /// starts with that port on loopback.
+    var needsConfinedPeerPort: Bool {
+        role == .server && staysSingle && otherSeeds.isEmpty && bypassedProtection(in: .open) != nil
+    }
+
+    /// The protection that a peer port at `bind` would defeat; nil if there is none.
+    private func bypassedProtection(in cluster: Protection) -> String? {
+        guard admitsAnyServerUnasked else { return nil }
+        if protection.configured.raised(to: cluster).acls == .deny {
+            return "the default policy deny"
+        }
+        return consul?.restrictsMembers == true ? "serf_lan_allowed_cidrs, which Roost lacks" : nil
     }
 
     /// Whether other machines can join without a credential, though no setting asks for that.

@@ -53,7 +53,7 @@ package struct AccessReport {
         case .admin: (hosts, number) = (all.zooKeeperAdmin, settings.port(.zookeeperAdminPort))
         case .metrics:
             (hosts, number) = (all.zooKeeperMetrics, settings.port(.zookeeperMetricsPort))
-        case .agents, .nodes: (hosts, number) = (configuration.bind, configuration.ownPeerPort)
+        case .agents, .nodes: (hosts, number) = (configuration.peerBind, configuration.ownPeerPort)
         }
         guard let number else { return nil }
         let addresses = hosts.split(separator: ",").map {

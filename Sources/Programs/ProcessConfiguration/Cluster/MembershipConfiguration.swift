@@ -6,6 +6,7 @@ import LogCommands
 import Membership
 package import MembershipDriver
 import NodeRuntime
+import RaftStore
 package import Settings
 
 extension ServerConfiguration {
@@ -13,7 +14,7 @@ extension ServerConfiguration {
     package func clusterSettings(name: String) -> ClusterSettings {
         ClusterSettings(
             membership: membership(name: name),
-            bindHost: bind,
+            bindHost: peerBind,
             peerPort: ownPeerPort,
             tickMilliseconds: RuntimeLimits.tickMilliseconds,
             autopilot: AutopilotConfiguration(settings),
@@ -25,7 +26,7 @@ extension ServerConfiguration {
     func membership(name: String) -> MembershipSettings {
         let address = cluster.first { $0.name == name }?.address ?? ownAddress
         var settings = MembershipSettings(name: name, address: address.text)
-        if !HostText.isLoopback(bind) { settings.reach = .otherMachines }
+        if !HostText.isLoopback(peerBind) { settings.reach = .otherMachines }
         if ownPeerPort == 0 { settings.reach = .nobody }
         settings.datacenter = datacenter
         settings.listed = cluster.map { .init(name: $0.name, address: $0.address.text) }
@@ -42,9 +43,35 @@ extension ServerConfiguration {
 
     /// Whether the node would found a cluster alone on a network, however many members it has had.
     /// A zoo.cfg demands that of its only participant among observers.
-    private var staysSingle: Bool {
+    var staysSingle: Bool {
         guard !HostText.isLoopback(bind), !isOneOfSeveral else { return false }
         return ensemble.servers.count <= 1 && !recordsNewServers
+    }
+
+    var otherSeeds: [HostPort] { seeds.filter { $0 != ownAddress } }
+
+    /// Why the machines in the seeds cannot join; nil if the settings look like a single server's.
+    /// One seed may be another name of this server.
+    private var obstacleToSeeds: String? {
+        guard role == .server, staysSingle, Set(otherSeeds.map(\.text)).count > 1 else {
+            return nil
+        }
+        return "with bootstrap or \(Setting.bootstrapExpect.flag) 1 this server admits no member, "
+            + "so the servers in \(Setting.retryJoin.flag) would wait for ever; give all servers "
+            + "bootstrap_expect with their number instead, or remove the addresses if this is the "
+            + "only server"
+    }
+
+    var growthWarnings: [String] { obstacleToSeeds.map { [$0] } ?? [] }
+
+    /// Fails the check of a new server whose settings cannot form the cluster that they describe.
+    /// Host names get only the warning, since all of them may be this machine's.
+    package func checkGrowth() throws(ConfigurationError) {
+        let hosts = Set(otherSeeds.map(\.host)).filter {
+            IPAddress(ByteString($0)) != nil && !HostText.isLoopback($0)
+        }
+        guard let obstacleToSeeds, hosts.count > 1, !WriteAheadLog.exists(ownLog) else { return }
+        throw .file(path: "the cluster cannot form", reason: obstacleToSeeds)
     }
 
     /// Refuses to start a member that would found a second cluster if it lost its data.
@@ -83,8 +110,7 @@ extension ServerConfiguration {
                     + "\(members.count) members"
             )
         }
-        let others = seeds.filter { $0 != ownAddress }
-        if members.count == 1, !others.isEmpty, search?.expected != 1, !awaitsOthers {
+        if members.count == 1, !otherSeeds.isEmpty, search?.expected != 1, !awaitsOthers {
             ignored.append(
                 "\((join == nil ? Setting.retryJoin : .join).flag) has no effect until this "
                     + "directory is lost: it has a cluster of its own, and clusters do not merge. "

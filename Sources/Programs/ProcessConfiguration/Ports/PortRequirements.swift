@@ -1,9 +1,11 @@
 import ConsulServer
 import IPAddresses
+import LogCommands
 import PeerTransport
 package import Settings
 package import TransportSecurity
 import ZooKeeperProtocol
+import ZooKeeperServer
 
 extension ServerConfiguration {
     /// What an agent must show at the peer port; nil if the port serves no agents.
@@ -31,6 +33,17 @@ extension ServerConfiguration {
         rules.nodesNeedCertificates = security.peers == .require
         rules.keepsSnapshotsLocal = settings.bool(.snapshotsLocalOnly)
         return rules
+    }
+
+    /// Whether other machines get snapshots until a znode has a closed access list. Under any other
+    /// settings, who gets them does not depend on the data.
+    package var snapshotsDependOnLists: Bool {
+        let rules = authentication.rules
+        let hasAgents = agentRequirement != nil && !HostText.isLoopback(peerBind)
+        return protection.enforced.acls == .off && !rules.skipsAccessLists
+            && Superusers(rules: rules, superDigest: zooKeeper.superDigest) == nil
+            && !settings.bool(.snapshotsLocalOnly)
+            && (hasAgents || portRules.reachOfCertificates == .network)
     }
 
     /// Whether no ZooKeeper port serves a client without a certificate.

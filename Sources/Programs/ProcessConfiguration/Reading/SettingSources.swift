@@ -45,9 +45,9 @@ package struct SettingSources: Sendable {
         let file = try self.file.map { path throws(ConfigurationError) in try SettingsFile(at: path)
         }
         if let file {
-            for (setting, text) in file.values where own[setting] == nil {
-                own[setting] = GivenValue(text, from: .file(file.path))
-            }
+            let layer = file.values.mapValues { GivenValue($0, from: .file(file.path)) }
+            try SettingVariables.refuseEmpty(among: own, over: layer)
+            own.merge(layer) { given, _ in given }
         }
         for (setting, given) in own where setting.isAddress && given.text.contains("{{") {
             own[setting]?.text = try Self.expand(given, of: setting)
@@ -70,8 +70,9 @@ package struct SettingSources: Sendable {
             throw .file(path: Setting.zooCfg.flag, reason: reason)
         }
         let source = try ConsulSource(files, role: role, own: own)
-        let layers = [own, zooCfg?.layer ?? source.layer]
-        let settings = try ResolvedSettings(layers: layers, role: role)
+        let translated = zooCfg?.layer ?? source.layer
+        try SettingVariables.refuseEmpty(among: own, over: translated)
+        let settings = try ResolvedSettings(layers: [own, translated], role: role)
         if role == .server, settings.bool(.throwaway),
             settings.text(.dataDir) != ConsulSource.temporaryDirectory
         {

@@ -150,6 +150,7 @@ struct ConfigCheck: AsyncParsableCommand {
             try settings.checkNamedFiles()
             try settings.checkAccess(cluster: cluster)
             try settings.checkHeldLevel()
+            try settings.checkGrowth()
             try settings.checkConsulHasNotRun()
             let warnings = settings.warnings + settings.machineWarnings
             guard settings.role == .agent else {
