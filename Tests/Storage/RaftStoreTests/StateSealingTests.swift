@@ -101,6 +101,36 @@ import Testing
         try expect(rows, isSealed: true, settings(mapBytes: used + (1_280 << 10)))
     }
 
+    @Test func `a rewrite adds the seals while rows change, and a crash keeps them`() throws {
+        _ = try leave(isSealed: false, isClosed: false)
+        let expected: Rows
+        do {
+            let plain = try open(settings(sealsRows: false))
+            let table = try plain.environment.openTables(Self.names)[2]
+            let used = try plain.checkpointer.file.usedBytes()
+            try plain.beginShrinking(addingSeals: true)
+            var number = 0
+            repeat {
+                var writing = try WriteTransaction(plain.environment)
+                let (gone, new) = (Array("1\(number)".utf8), Array("10\(number)x".utf8))
+                _ = try writing.delete(gone.rawSpan, in: table)
+                try writing.put(new.rawSpan, gone.rawSpan, in: table)
+                try writing.commit()
+                _ = try plain.checkpointer.mergeAll(bytesPerStep: 1 << 20)
+                number += 1
+            } while try !plain.continueShrinking()
+            expected = try rows(of: plain)
+            let sealed = try #require(try plain.finishShrinking())
+            #expect(number > 2 && sealed.environment.isSealed && sealed.checkpointer.sums.isSealed)
+            #expect(
+                try sealed.checkpointer.file.usedBytes() < StateDirectory.sealingBytes(ofFile: used)
+            )
+            #expect(try rows(of: sealed) == expected && rows(of: plain) == expected)
+        }
+        #expect(try StateFile.examine(in: path, isSuspect: false, settings()).sums.isSealed)
+        try expect(expected, isSealed: true, settings())
+    }
+
     @Test func `a damaged plain row gets no seal`() throws {
         _ = try leave(isSealed: false, isClosed: true)
         let file = StateFile.path(in: path)

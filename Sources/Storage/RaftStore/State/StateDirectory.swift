@@ -65,9 +65,13 @@ package final class StateDirectory {
         (path, origin, settings, isVerified) = (old.path, .shrunk, old.settings, false)
         let file = try Self.openFile(path, settings)
         space = try StateSpace(of: file, at: StateFile.path(in: path))
-        do { checkpointer = try Checkpointer(file, continuing: old.checkpointer) } catch {
-            throw StoreError(error, old.path)
-        }
+        do throws(LMDBError) {
+            checkpointer = try Checkpointer(file, continuing: old.checkpointer)
+            if checkpointer.sums.isSealed != file.isSealed {
+                checkpointer.sums.isSealed = file.isSealed
+                try checkpointer.storeSums()
+            }
+        } catch { throw StoreError(error, old.path) }
         watchForDamage()
     }
 

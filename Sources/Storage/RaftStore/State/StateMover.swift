@@ -20,9 +20,13 @@ package final class StateMover {
     private let file: File
     private var position = CopyPosition()
 
-    /// - Parameter path: where the new data file is written. The owner deletes it after an error,
-    ///   and can open it once the mover is gone.
-    package init(_ source: Environment, to path: String) throws(StoreError) {
+    /// - Parameters:
+    ///   - path: where the new data file is written. The owner deletes it after an error, and can
+    ///     open it once the mover is gone.
+    ///   - addsSeals: whether the copy of a plain file gets seals.
+    package init(_ source: Environment, to path: String, addsSeals: Bool = false)
+        throws(StoreError)
+    {
         let journal: RowJournal
         do {
             let bytesMax = MemoryBudget.process.limit(CopyTarget.journalBytesMax, for: .journal)
@@ -33,7 +37,7 @@ package final class StateMover {
         let target: CopyTarget
         do throws(LMDBError) {
             let mapBytes = try source.information().mapBytes
-            let isSealed = source.isSealed
+            let isSealed = source.isSealed || addsSeals
             target = try CopyTarget(
                 path: path,
                 for: journal,
@@ -100,7 +104,9 @@ package final class StateMover {
         _ budget: inout Int
     ) throws(LMDBError) -> Bool {
         let sourceTable = journal.tables[position.table].table
-        let fillsPages = try reader.hasLargeRows(in: sourceTable)
+        // Only with full pages does a copy that gains seals stay within twice the source's size.
+        let gainsSeals = target.environment.isSealed && !source.isSealed
+        let fillsPages = try gainsSeals ? true : reader.hasLargeRows(in: sourceTable)
         var cursor = try reader.cursor(in: sourceTable)
         var hasRow = try cursor.seek(after: position.key)
         while hasRow {

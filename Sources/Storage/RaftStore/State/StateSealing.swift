@@ -1,11 +1,18 @@
 internal import LMDB
 
 /// Gives the rows of a state's file their seals before it is used. Snapshots and the states of
-/// older versions have none.
+/// older versions have none. If the disk lacks the room then, a later rewrite adds them.
 extension StateDirectory {
     /// The bytes of one step. The file grows by a few steps, until their pages are free again.
     private static let conversionStepBytes = (128 << 10)...(16 << 20)
     private static let unreusedStepCount = 4
+
+    var lacksSeals: Bool { settings.sealsRows && !checkpointer.file.isSealed }
+
+    /// The room for the sealed copy of a file in use. A seal can at most double a row's pages.
+    package static func sealingBytes(ofFile usedBytes: Int) -> Int {
+        2 * usedBytes + unreusedStepCount * conversionStepBytes.lowerBound
+    }
 
     /// Converts a verified file to the layout that the settings ask for. If the disk lacks the
     /// room, a plain file stays as it is, so that the server can run and make room.

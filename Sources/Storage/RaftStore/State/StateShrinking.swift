@@ -7,7 +7,7 @@ extension StateDirectory {
     /// Whether `continueShrinking` has work.
     package var isShrinking: Bool { mover != nil }
 
-    /// Begins shrinking if free pages make up more than a third of the file.
+    /// Begins shrinking if free pages make up more than a third of the file, or to add its seals.
     ///
     /// It is urgent if the disk has no room for a snapshot, or half of the map is used. Then over
     /// half of the file must be free, and one step does all the work before a merge takes the room.
@@ -17,6 +17,9 @@ extension StateDirectory {
         let room = try settings.room.bytes(for: .rewrite, in: path)
         let (used, mapBytes) = try withCheckpointer { checkpointer throws(LMDBError) in
             (try checkpointer.file.usedBytes(), try checkpointer.file.information().mapBytes)
+        }
+        if lacksSeals, !onlyIfUrgent, min(room, mapBytes) >= Self.sealingBytes(ofFile: used) {
+            return try beginShrinking(addingSeals: true)
         }
         let isUrgent = min(room, mapBytes / 2) < used
         guard isUrgent || !onlyIfUrgent else { return }
@@ -37,11 +40,11 @@ extension StateDirectory {
         isShrinkingUrgent = isUrgent
     }
 
-    package func beginShrinking() throws(StoreError) {
+    package func beginShrinking(addingSeals addsSeals: Bool = false) throws(StoreError) {
         try stopShrinking()
         isShrinkingUrgent = false
         do throws(StoreError) {
-            mover = try StateMover(checkpointer.file, to: Self.copyPath(path))
+            mover = try StateMover(checkpointer.file, to: Self.copyPath(path), addsSeals: addsSeals)
         } catch {
             try stopShrinking()
             throw error
