@@ -220,13 +220,28 @@ def test_a_cluster_that_denies_does_not_start_with_an_open_peer_port(authority):
     """A server without any credential joined it, and got all data."""
     with planted(authority, "http", f"{DENY} {KEY}") as server:
         server.stop()
-        for flags in (DENY, ""):
+        for flags in (f"{DENY} --join={HOST}:9", ""):
             with pytest.raises(AssertionError, match="the peer port is open at"):
                 server.configure("http", flags).start()
             with pytest.raises(subprocess.CalledProcessError):
                 server.report()
         server.configure("http", f"{DENY} --peer-key-verify-incoming=false").start()
         assert "the peer port is open: anyone" in server.log()
+
+
+def test_a_single_server_that_denies_keeps_its_open_peer_port_on_loopback(authority, request):
+    with tempfile.TemporaryDirectory() as directory:
+        server = Probed(directory, authority)
+        request.addfinalizer(server.discard)
+        server.configure("http", DENY).start()
+        assert "listens only on loopback" in server.log()
+        with pytest.raises(ConnectionRefusedError):
+            server.connect("peer")
+        assert {row["address"] for row in server.report() if row["port"].startswith("peer")} == {
+            f"127.0.0.1:{server.ports['peer']}"}
+        server.stop()
+        server.configure("http", f"{DENY} {KEY}").start().connect("peer").close()
+        server.stop()
 
 
 def test_a_server_that_waits_for_its_cluster_guards_and_audits_a_join(authority, request):

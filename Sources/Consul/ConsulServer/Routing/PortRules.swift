@@ -129,7 +129,9 @@ package struct PortRules: Sendable {
             "znodes are protected, so \(name(of: endpoint)) are served only on a server's own "
                 + "machine, or to ZooKeeper's superuser (--super-digest, --sasl-super-users): "
                 + "set ROOST_ZNODE_AUTH=USER:PASSWORD for roost, or send the header "
-                + "X-Roost-Znode-Auth: digest BASE64(USER:PASSWORD)"
+                + "X-Roost-Znode-Auth: digest BASE64(USER:PASSWORD). This begins with the first "
+                + "znode that gets a closed access list. Without a superuser, run the command on a "
+                + "server's machine and not through an agent, or turn ACLs on and give a token"
         )
     }
 
