@@ -19,6 +19,9 @@ package struct MemberRegistry: Sendable {
     /// See `Roster.untrustedAddresses`.
     package var untrustedAddresses: [String] { roster.read { $0.untrustedAddresses } }
 
+    /// See `Roster.refusedServerCount`.
+    package var refusedServerCount: Int { roster.read { $0.refusedServerCount } }
+
     /// The name by which the cluster knows this node.
     var recordedName: String { roster.read { $0.recordedName(of: $0.own) } }
 

@@ -118,6 +118,14 @@ package final class Engine: Sendable {
     /// By how much the disk is too small for the data; 0 unless that stops this node.
     package var lackingBytes: Int { store.lackingBytes }
 
+    /// The free space at which the state gets its missing seals; 0 if it has them.
+    package var sealingBytes: Int {
+        let state = currentState.environment
+        guard !state.isSealed else { return 0 }
+        return StateDirectory.sealingBytes(ofFile: (try? state.usedBytes()) ?? 0)
+            + store.room.leftFreeBytes(by: .rewrite)
+    }
+
     package var grantedRoom: GrantedRoom { store.room }
 
     package func borrowRoom() -> BorrowedRoom { BorrowedRoom(of: store) }

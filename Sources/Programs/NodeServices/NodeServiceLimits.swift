@@ -17,6 +17,8 @@ enum NodeServiceLimits {
     static let maskedBytesMin = 6
     /// How long the status tells of an event loop's or the applier's long work.
     static let longWorkMilliseconds: Int64 = 600_000
+    /// The result of a search for closed znodes counts for this many times as long as it took.
+    static let closedZnodeAgeFactor: Int64 = 100
     /// Longest duration of a temporary log level.
     static let logLevelMillisecondsMax: Int64 = 86_400_000
 }

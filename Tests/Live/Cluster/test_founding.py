@@ -134,6 +134,7 @@ def test_a_single_server_on_a_network_grows_once_its_settings_name_another(tmp_p
             second.spawn()
             for node in two.nodes:
                 node.wait_for_log("n1 admits no member")
+            eventually(lambda: b"servers-refused" in http_get(f"{first.http}/v1/roost/overview")[1], 30)
             first.stop()
             first.arguments = [*plain, f"--join={second.peer}"]
             first.start()

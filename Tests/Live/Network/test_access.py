@@ -244,6 +244,26 @@ def test_a_single_server_that_denies_keeps_its_open_peer_port_on_loopback(author
         server.stop()
 
 
+def test_the_status_tells_when_a_closed_znode_ends_remote_snapshots(authority, request):
+    def remotely(path):
+        with Multiplexed(server.connect("http")) as client:
+            return client.ask("GET", path)
+
+    def is_told():
+        return b"snapshots-local" in remotely("/v1/roost/overview")[1]
+
+    with tempfile.TemporaryDirectory() as directory:
+        server = Probed(directory, authority)
+        request.addfinalizer(server.discard)
+        server.configure("http zookeeper", "").start()
+        assert remotely("/v1/snapshot")[0] and not is_told()
+        with server.connect("zookeeper") as connection:
+            plant_znodes(jute.Session(connection, timeout=600_000))
+        eventually(is_told, 30, "the status has the notice")
+        assert not remotely("/v1/snapshot")[0]
+        server.stop()
+
+
 def test_a_server_that_waits_for_its_cluster_guards_and_audits_a_join(authority, request):
     def join(source):
         with server.connect("http", source=source) as connection:

@@ -3,6 +3,7 @@
 import base64
 import itertools
 import json
+import os
 import resource
 import shutil
 
@@ -14,6 +15,7 @@ from harness.servers import http_get
 from harness.state_files import overwrite, state_file
 from harness.state_pages import StatePages
 from harness.waiting import eventually
+from harness.common.disk_full import remove_ballast, take_every_block
 from harness.common.roost_log import roost_log
 
 pytestmark = pytest.mark.roost_only
@@ -140,3 +142,36 @@ def test_a_state_gets_its_seals_and_loses_them_on_the_way_back(release, tmp_path
     # Without the downgrade, the older version must not take the state for an empty one.
     server.release = release
     run("rebuilding the state")
+
+
+@pytest.mark.parametrize("release", without_seals(), ids=lambda release: release.name)
+def test_a_state_that_found_no_room_for_its_seals_gets_them_while_it_serves(release, tmp_path, memory_disk, request):
+    def lacks_seals():
+        return b"checksums-missing" in http_get(f"{server.http}/v1/roost/overview")[1]
+
+    place = memory_disk(256)
+    server = Held(tmp_path, "n1", [], release=release)
+    server.data = place / "data"
+    request.addfinalizer(server.discard)
+    values = fill(server.start(), 10_000)
+    assert server.stop() == 0
+    server.release = None
+    # Without the blocks that are reserved past its end.
+    os.truncate(state_file(server), state_file(server).stat().st_size)
+    take_every_block(place)
+    os.truncate(place / "ballast", (place / "ballast").stat().st_size - (2 << 20))
+    mark = len(server.log())
+    assert "no space to add checksums" in server.start().log()[mark:] and lacks_seals()
+    mark = len(server.log())
+    remove_ballast(place)
+    eventually(lambda: not lacks_seals(), 60, "the state has its seals")
+    assert decoded(answer(server, "rows?recurse")[1]) == values
+    values = fill(server, 11_000)
+    log = server.log()[mark:]
+    assert log.count("state written anew") == 1 and "restarting" not in log
+    server.kill()
+    assert sum(len(page.rows) for page in StatePages(state_file(server).read_bytes()).pages("keys")) >= 10_000
+    assert "state intact after a crash" in server.start().log()[mark:]
+    assert decoded(answer(server, "rows?recurse")[1]) == values
+    assert server.stop() == 0
+    roost_log(server, "verify")

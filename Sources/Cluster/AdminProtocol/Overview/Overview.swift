@@ -12,6 +12,7 @@ import TextFormats
 /// member is not heard), `LinkDiagnosis` (links that are slow or broken), `ACLAgreement` and
 /// `ClockAgreement` (whether members differ), `OverviewLimits`. `HistoryReach` and `BackupReach`
 /// say how far back a member can go. `FillableLimit` is the table of the limits that can fill up.
+/// `SetupDiagnosis` finds missing checksums, refused servers and restricted snapshots.
 package struct Overview: Sendable {
     package var viewer: String
     /// The leader that the viewer knows; empty if it knows none.
@@ -29,6 +30,8 @@ package struct Overview: Sendable {
     /// The numbers of things in the state, by their names in the response; empty if unknown.
     package var counts: [(name: String, count: UInt64)] = []
     package var imported = ImportedNodes()
+    /// Whether the viewer refuses snapshots to other machines only because a znode is closed.
+    package var areSnapshotsKeptLocal = false
     /// The failure tolerance as the leader reports it.
     private var leadersTolerance: Int?
     /// Why there is no cluster to describe. If set, it is the only finding.
@@ -87,7 +90,7 @@ package struct Overview: Sendable {
         if let obstacle { return [obstacle] }
         let all =
             Diagnosis(self).findings + members.flatMap(\.reachFindings) + limitFindings
-            + imported.findings
+            + imported.findings + SetupDiagnosis(cluster: self).findings
         return all.filter { $0.severity == .critical } + all.filter { $0.severity == .warning }
     }
 
@@ -115,6 +118,7 @@ package struct Overview: Sendable {
         json.name("Notices")
         json.beginArray()
         for notice in Diagnosis(self).notices { notice.write(to: &json) }
+        for notice in SetupDiagnosis(cluster: self).notices { notice.write(to: &json) }
         json.endArray()
         json.member("AsSeenBy", ByteString(viewer))
         json.member("Leader", ByteString(leader))

@@ -30,6 +30,8 @@ package struct OwnReport: Equatable, Sendable {
     package var diskSpareBytes: UInt64 = 0
     /// By how much its disk is too small for the data; 0 unless that stops the member.
     package var diskLackingBytes: UInt64 = 0
+    /// The free space at which its state gets the checksums that it lacks; 0 if it has them.
+    package var sealingBytes: UInt64 = 0
     package var stateBytes: UInt64 = 0
     package var connections: UInt64 = 0
     package var reads = Requests()
@@ -56,6 +58,8 @@ package struct OwnReport: Equatable, Sendable {
     package var foreignAddresses: [String] = []
     /// The servers in its settings with which no TLS handshake succeeds.
     package var untrustedAddresses: [String] = []
+    /// How many servers wait in vain to join this single one.
+    package var refusedServerCount: UInt64 = 0
     /// Which certificate of its chain ends soon or has ended, and when; empty if none does.
     package var certificateWarning = ""
     package var hasCertificateExpired = false
@@ -120,6 +124,8 @@ package struct OwnReport: Equatable, Sendable {
         blockedLogMilliseconds = whole.number("BlockedLogMilliseconds") ?? 0
         diskSpareBytes = whole.number("DiskSpareBytes") ?? 0
         diskLackingBytes = whole.number("DiskLackingBytes") ?? 0
+        sealingBytes = whole.number("SealingBytes") ?? 0
+        refusedServerCount = whole.number("RefusedServers") ?? 0
         snapshotFailure = whole.text("SnapshotFailure")
         longWork = whole.text("LongWork")
         if case .array(let names)? = whole.value(of: "ExpiryHolders") {
@@ -175,6 +181,8 @@ package struct OwnReport: Equatable, Sendable {
         json.member("BlockedLogMilliseconds", blockedLogMilliseconds)
         if diskSpareBytes > 0 { json.member("DiskSpareBytes", diskSpareBytes) }
         if diskLackingBytes > 0 { json.member("DiskLackingBytes", diskLackingBytes) }
+        if sealingBytes > 0 { json.member("SealingBytes", sealingBytes) }
+        if refusedServerCount > 0 { json.member("RefusedServers", refusedServerCount) }
         if let wallMilliseconds { json.member("Clock", wallMilliseconds) }
         if !snapshotFailure.isEmpty { json.member("SnapshotFailure", ByteString(snapshotFailure)) }
         if let aclMode { json.member("ACLs", ByteString(aclMode.rawValue)) }

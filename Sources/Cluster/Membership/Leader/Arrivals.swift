@@ -17,6 +17,9 @@ extension Roster {
         upkeep.applicants[other.server.name] = upkeep.tickedAt
     }
 
+    /// How many servers want to join, although this one's settings admit none.
+    package var refusedServerCount: Int { obstacleToGrowth == nil ? 0 : recentApplicants.count }
+
     private var recentApplicants: [String: MonotonicTime] {
         upkeep.applicants.filter {
             upkeep.tickedAt - $0.value < MembershipLimits.applicantMilliseconds

@@ -102,7 +102,7 @@ extension StateSettings {
             logger.warning(
                 """
                 no space to add checksums to the state's rows, so reads cannot notice new damage; \
-                free that space and restart the server
+                the server adds them by itself once there is room; see roost status
                 """,
                 metadata: ["state": "\(path)", "missingBytes": "\(missingBytes)"]
             )

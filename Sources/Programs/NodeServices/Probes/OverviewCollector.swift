@@ -25,6 +25,7 @@ package actor OverviewCollector {
     private let backups: BackupService?
     private let configuration: ServerConfiguration
     private let credentialStore: CredentialStore?
+    private let closedZnodes: ClosedZnodeSearch
     /// The latest overview, and when its collection began in monotonic milliseconds.
     private var latest: (began: Int64, overview: Task<Overview, Never>)?
 
@@ -47,6 +48,7 @@ package actor OverviewCollector {
         self.load = load
         self.metrics = metrics
         self.nodeStatus = nodeStatus
+        closedZnodes = ClosedZnodeSearch(on: engine.loops)
     }
 
     package func response() async -> AdminResponse { .content(await recent().json) }
@@ -123,6 +125,8 @@ package actor OverviewCollector {
         report.snapshotFailure = engine.snapshotFailure ?? ""
         report.diskSpareBytes = UInt64(clamping: engine.spareBytes)
         report.diskLackingBytes = UInt64(clamping: engine.lackingBytes)
+        report.sealingBytes = UInt64(clamping: engine.sealingBytes)
+        report.refusedServerCount = UInt64(engine.members.refusedServerCount)
         report.backups = backups?.reach ?? BackupReach()
         report.wallMilliseconds = UInt64(exactly: HostClock.wall())
         report.aclMode = configuration.protection.configured.acls
@@ -157,6 +161,9 @@ package actor OverviewCollector {
             await admin.perform(.leader(.members))
         }
         async let counts = Self.inTime { [metrics] in try? await metrics.collected().stateCounts }
+        async let isClosed = Self.inTime { [configuration, closedZnodes] in
+            configuration.snapshotsDependOnLists ? await closedZnodes.result() : false
+        }
         let askedAt = HostClock.wall()
         let known = engine.members.all
         let nodes = Set(status.servers.map(\.node) + known.map(\.node))
@@ -199,6 +206,7 @@ package actor OverviewCollector {
         Self.add(reports, to: &overview.released, askedDuring: askedDuring)
         await askSlowMembersAgain(&overview.members)
         overview.counts = await counts ?? []
+        overview.areSnapshotsKeptLocal = await isClosed ?? false
         overview.imported = await importedNodes()
         return overview
     }
