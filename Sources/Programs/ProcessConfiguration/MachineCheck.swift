@@ -6,8 +6,6 @@ import Platform
 import RaftStore
 import RoostClient
 package import Settings
-import TextFormats
-import TransportSecurity
 
 /// Checks for `roost config check`, which find the problems that a start would run into.
 extension ServerConfiguration {
@@ -32,24 +30,8 @@ extension ServerConfiguration {
                     + "0.0.0.0 or an interface's address, and give a public address in --advertise"
             )
         }
-        if hasOutdatedGossipKey {
-            warnings.append(
-                "encrypt is not the pool's current key; before the servers move, copy the first "
-                    + "key of serf/local.keyring there, on all machines, and reload the agents"
-            )
-        }
+        if let advice = outdatedGossipKeyAdvice { warnings.append(advice) }
         return warnings
-    }
-
-    /// Whether this is a server of Consul whose keyring has replaced the configured key.
-    private var hasOutdatedGossipKey: Bool {
-        guard role == .server, !WriteAheadLog.exists(ownLog), !settings.bool(.disableKeyringFile),
-            let contents = try? FileSystem.contents("\(dataDirectory)/serf/local.keyring"),
-            case .array(let keys)? = try? JSONParser.parse(contents.rawSpan, depthMax: 2),
-            case .string(let current)? = keys.first
-        else { return false }
-        let configured = try? PeerKeySettings(reading: settings).policy()
-        return configured?.keys.first?.base64 != current.text
     }
 
     /// Throws if a configured file or directory is missing, which would otherwise go unnoticed.

@@ -106,7 +106,7 @@ def test_a_secured_client_is_replaced_and_put_back(node, tmp_path):
     assert checked.returncode == 0 and "can work at Consul's servers: s1" in checked.stderr, checked.stderr
     assert "encrypt is not the pool's current key" in checked.stderr and "node:write" not in checked.stderr
     checked = roost("config", "check", "-config-dir", server.directory / "config")
-    assert "encrypt is not the pool's current key" in checked.stderr, checked.stderr
+    assert checked.returncode == 4 and "encrypt is not the pool's current key" in checked.stderr, checked.stderr
     remaining = ["import", "remaining", "--address", f"http://{machine.address}:8500", "--json"]
     (tmp_path / "token").write_text(MANAGEMENT)
     assert "may not read all nodes" in roost(*remaining).stderr

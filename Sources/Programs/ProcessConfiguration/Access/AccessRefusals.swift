@@ -11,6 +11,7 @@ extension ServerConfiguration {
     package func checkAccess(cluster: Protection = .open) throws(ConfigurationError) {
         guard role == .server else { return }
         try checkImportedTokens()
+        try checkGossipKey()
         guard !isPeerPortConfined, let bypassed = bypassedProtection(in: cluster) else { return }
         let reason = """
             anyone who reaches it could join and get all data, despite \(bypassed). Make a key \
