@@ -14,9 +14,26 @@ extension SettingTranslation {
             try translateServerTLS()
         } else {
             try translateAgentTLS()
+            try requireACLMode()
         }
         guard let key = keys.text("encrypt"), !key.isEmpty else { return }
         set(.peerKey, to: key, from: "encrypt")
+    }
+
+    /// With `auto_config`, a client gets its ACL settings from Consul's servers, not its files.
+    private func requireACLMode() throws(SourceError) {
+        guard keys.flag("auto_config.enabled") == true, !hasOwnACLs else { return }
+        let isEnabled = keys.flag("acl.enabled")
+        guard isEnabled == nil || isEnabled == true && keys.text("acl.default_policy") == nil else {
+            return
+        }
+        throw invalid(
+            "auto_config.enabled",
+            because: "Roost gets no ACL settings from the servers, so this agent would obey "
+                + "callers without a token; set acl.enabled, acl.default_policy and "
+                + "acl.tokens.agent as auto-config.json in the data directory has them, or "
+                + "acl.enabled = false if the servers have no ACLs"
+        )
     }
 
     // MARK: Servers

@@ -14,7 +14,7 @@ struct SettingTranslation {
     /// Whether Roost's own settings open an HTTPS port. The TLS keys then apply to that port.
     let hasOwnHTTPSPort: Bool
     /// Whether Roost's own settings turn ACLs on. The ACL keys then apply too.
-    private let hasOwnACLs: Bool
+    let hasOwnACLs: Bool
     private(set) var result = TranslatedSettings()
     private var handled: Set<String> = ["server"]
 

@@ -68,7 +68,7 @@ import TextFormats
         "tls { internal_rpc { verify_outgoing = true } }",
         "tls { defaults { verify_server_hostname = true } }",
         "tls { internal_rpc { verify_server_hostname = true } }", "auto_encrypt { tls = true }",
-        "auto_config { enabled = true }",
+        "auto_config { enabled = true } acl { enabled = false }",
     ])
     func `each of these makes an agent verify its servers`(_ text: String) throws {
         let values = try translate(#"ca_path = "cas" "# + text, for: .agent).values
@@ -76,6 +76,19 @@ import TextFormats
         #expect((values[.tlsVerifyServerHostname] != nil) == text.contains("hostname"))
         #expect(values[.tlsCert] == nil)
         #expect(try translate(text, for: .agent).values[.tlsVerifyOutgoing]?.text == "true")
+    }
+
+    /// Such an agent checked no token, so anybody could make its machine leave.
+    @Test func `an agent with auto_config must name its ACL mode`() throws {
+        let automatic = #"ca_path = "cas" auto_config { enabled = true } "#
+        for acl in ["", "acl { enabled = true }"] {
+            let error = #expect(throws: SourceError.self) {
+                try translate(automatic + acl, for: .agent)
+            }
+            #expect("\(String(describing: error))".contains("acl.default_policy"))
+        }
+        let closed = automatic + #"acl { enabled = true default_policy = "deny" }"#
+        #expect(try translate(closed, for: .agent).values[.aclDefaultPolicy]?.text == "deny")
     }
 
     @Test(arguments: [Role.server, .agent])
