@@ -112,6 +112,7 @@ extension SurvivorTests {
         let saved = try save(other)
         #expect(try restore(saved).isEmpty)
         try live.apply(.object(.delete(.preparedQuery, name: "q")))
+        #expect(try live.read { try $0.turn(of: .object) } == 0, "queries push out no policy")
         #expect(try restore(saved) == ["stays deleted: prepared query q"])
         #expect(try live.read { try $0.objects(.preparedQuery) }.isEmpty)
     }

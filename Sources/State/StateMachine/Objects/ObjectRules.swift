@@ -14,7 +14,7 @@ extension ApplyTransaction {
             guard let record else { return .object(.done) }
             try deleteObject(record)
             if kind == .preparedQuery, summary.level >= .fifteen {
-                try remember(DeletedSecretKey.hash(record.object.deletionName), in: .object)
+                try remember(DeletedSecretKey.hash(record.object.deletionName), in: .query)
             }
             return .object(.done)
         }

@@ -17,8 +17,10 @@ public enum DeletedSecretRing: UInt8, CaseIterable, Sendable {
     case ordinary
     case login
     /// From level 14 on: policies, roles, auth methods and binding rules, by their `deletionName`,
-    /// and the `ObjectForm`s that a restore has removed. From level 15 on, prepared queries too.
+    /// and the `ObjectForm`s that a restore has removed.
     case object
+    /// From level 15 on: prepared queries, which a client without rights can create and delete.
+    case query
 
     /// Changing a capacity needs a new level.
     public var capacity: UInt64 { self == .login ? 10_000 : TokenTable.objectsMax }
@@ -32,6 +34,10 @@ public enum DeletedSecretRing: UInt8, CaseIterable, Sendable {
         } else {
             self = .ordinary
         }
+    }
+
+    fileprivate var firstLevel: ClusterLevel {
+        self == .query ? .fifteen : self == .object ? .fourteen : .twelve
     }
 
     /// The ring that a row of `DeletedSecretKey.gone` names.
@@ -114,7 +120,7 @@ extension ApplyTransaction {
         let tag = DeletedSecretKey.goneTag
         guard key.starts(with: tag), key.count == tag.count + SHA256.Digest.byteCount,
             let ring = DeletedSecretRing(row: value), try view.metaRow(key) == nil,
-            ring != .object || summary.level >= .fourteen, try view.turn(of: ring) < ring.capacity
+            summary.level >= ring.firstLevel, try view.turn(of: ring) < ring.capacity
         else { return }
         try remember(Array(key[tag.count...]), in: ring)
     }
