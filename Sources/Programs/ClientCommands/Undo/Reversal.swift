@@ -39,8 +39,19 @@ struct Reversal {
             var agreed = self
             agreed.options.yes = true
             for range in entries.sorted(by: { $0.lowerBound > $1.lowerBound }) {
-                for index in range.reversed() { try await agreed.undoAtOnce([index...index]) }
+                for index in range.reversed() { try await agreed.undoAlone(index) }
             }
+        }
+    }
+
+    /// Undoes one of several entries, of which the newer ones are undone already.
+    private func undoAlone(_ index: UInt64) async throws {
+        do { try await undoAtOnce([index...index]) } catch {
+            if "\(error)".contains("changed no key and no znode") { return }
+            Terminal.printError(
+                "the changes after \(index) are undone; it and the older ones are not"
+            )
+            throw error
         }
     }
 

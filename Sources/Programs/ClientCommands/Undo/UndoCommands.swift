@@ -15,7 +15,7 @@ struct UndoCommand: ClientCommand {
             restores only those that are still deleted. Locks and ephemeral znodes are left alone. \
             If an old access list returns, the preview names who gains access.
 
-            Exit code 1: refused, or not confirmed; nothing was changed.
+            Exit code 1: refused, or not confirmed; nothing was changed, unless it says so.
 
             EXAMPLES
               roost history app/ --recursive

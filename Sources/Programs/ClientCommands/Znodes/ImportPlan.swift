@@ -216,7 +216,9 @@ struct ImportPlan {
                         + "or leave it out"
                 )
             }
-            let old = ZnodeContent(present)
+            var old = ZnodeContent(present)
+            // An empty list, as from ZooKeeper's files, allows everything.
+            if old.acl.isEmpty { old.acl = [.open] }
             if let version = given.version, version < 0, let own = old.version,
                 own >= 0 || own < version
             {
