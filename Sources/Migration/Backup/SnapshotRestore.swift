@@ -146,9 +146,8 @@ package enum SnapshotRestore {
             }
             let summary = machine.summary
             let used = max(summary.clientIndex, machine.laterIndex)
-            let now = wallMilliseconds()
-            let wasAhead = RestoredIndex.isAhead(used, at: beginning.savedAt ?? now)
-            let first = RestoredIndex.first(above: used, wasAhead: wasAhead, now: now)
+            let origin: RestoredIndex.Origin = beginning.savedAt.map { .saved(at: $0) } ?? .undated
+            let first = RestoredIndex.first(above: used, of: origin, now: wallMilliseconds())
             let skipped = max(first, beginning.firstIndex.rawValue) - 1
             index = max(last, LogIndex(summary.restores.entry(ofClientIndex: skipped)))
             try machine.forgetMembers(skippingTo: index.rawValue)

@@ -145,8 +145,12 @@ package final class Restorer: Sendable {
             metadata["index"] = "\(index ?? 0)"
             log(restored: snapshot, isOfZooKeeper: isOfZooKeeper, metadata)
         }
-        let (leftOut, lines) = (snapshot.leftOut, snapshot.source.report.lines)
-        let remarks = RestoreRemarks(leftOut: leftOut, delaysLocks: delaysLocks, lines: lines)
+        let lines = snapshot.source.report.lines + snapshot.warnings.map { "warning: \($0)" }
+        let remarks = RestoreRemarks(
+            leftOut: snapshot.leftOut,
+            delaysLocks: delaysLocks,
+            lines: lines
+        )
         return .restored(index: index, remarks)
     }
 

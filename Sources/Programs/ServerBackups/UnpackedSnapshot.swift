@@ -39,7 +39,7 @@ struct UnpackedSnapshot {
                 let (state, tables, saved) = try Self.unpack(place, level: level, older: older)
                 source = try RestoreSource(state, tables, scope: .everything)
                 (source.savedLevel, environment) = (saved, state)
-                source.wasAhead = RestoredIndex.isAhead(source.summary.clientIndex, at: head.time)
+                source.origin = .saved(at: head.time)
                 (owner, byteCount) = (state, try state.usedBytes())
             } else {
                 let file = place.archive
@@ -53,8 +53,7 @@ struct UnpackedSnapshot {
                 let scope: RestoreScope = isOfZooKeeper ? .zooKeeper : .consul
                 source = try RestoreSource(state.environment, state.tables, scope: scope)
                 (owner, byteCount) = (state, try state.environment.usedBytes())
-                // No index of these servers comes from the clock.
-                (environment, source.wasAhead) = (state.environment, true)
+                (environment, source.origin) = (state.environment, .otherProgram)
                 leftOut = report.leftOut.map { "\($0.count) \($0.kind)" }
                 warnings = report.warnings
                 hasConsulsTokens = report.hasTokens

@@ -347,6 +347,8 @@ def test_a_held_level_refuses_a_restore_that_would_show_closed_data(plan, releas
     words = ["snapshot", "restore", file, "--dry-run", "--address", node.http]
     said = subprocess.run([launch().binary, *words], capture_output=True, text=True, check=True)
     assert "cannot tell" in said.stderr
+    words = [said.args[0], "snapshot", "restore", file, "--yes", "--lists", "snapshot", "--address", node.http]
+    assert "too old for --lists" in subprocess.run(words, capture_output=True, text=True, check=False).stderr
     assert node.stop() == 0
     node.release = None
     node.start()

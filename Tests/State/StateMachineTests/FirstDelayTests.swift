@@ -29,10 +29,21 @@ extension SurvivorTests {
 
     @Test func `the index does not fall when the clock passes a state that was ahead`() {
         let last: UInt64 = 3_300_000_000_000
-        #expect(RestoredIndex.isAhead(last, at: Self.now))
         let indexes = (0..<100).map {
-            RestoredIndex.first(above: last, wasAhead: true, now: Self.now + $0 * 86_400_000)
+            RestoredIndex.first(
+                above: last,
+                of: .saved(at: Self.now),
+                now: Self.now + 1 + $0 * 86_400_000
+            )
         }
+        let child = RestoredIndex.first(
+            above: indexes[0] + 50,
+            of: .saved(at: Self.now + 5),
+            now: Self.now + 9
+        )
+        #expect(
+            RestoredIndex.first(above: last, of: .saved(at: Self.now), now: Self.now + 10) > child
+        )
         #expect(zip(indexes, indexes.dropFirst()).allSatisfy(<))
     }
 

@@ -150,15 +150,46 @@ extension SurvivorTests {
         for path in ["/earlier", "/reopened"] { #expect(try list(of: path, in: live) == [.open]) }
     }
 
-    @Test func `a long list is remembered by its first entries`() throws {
+    @Test func `a long list is remembered by its first entries, which need a choice`() throws {
         try live.create("/db")
-        let saved = try save(live)
-        let users = (0..<200).flatMap { Self.only("user\($0)") }
+        var saved = try save(live)
+        let users = (0..<400).flatMap { Self.only("user\($0)") }
         try setList(users, of: "/db", in: live)
         try live.delete("/db")
+        #expect(try decide(saved).report.refusal?.contains("deleted: /db. ") == true)
+        saved.lists = .present
         try restore(saved)
         let list = try #require(try list(of: "/db", in: live))
-        #expect((20..<200).contains(list.count) && users.starts(with: list))
+        #expect((100..<400).contains(list.count) && users.starts(with: list))
+    }
+
+    enum Reopening: CaseIterable { case rewind, revivedTokens, chosenList }
+
+    /// The remembered list locked the programs out again at the next restore.
+    @Test(arguments: Reopening.allCases)
+    func `a list that the user has brought back ends the memory of another`(_ way: Reopening) throws
+    {
+        let own = Self.only("owner")
+        try live.create("/db", acl: own)
+        let saved = try save(live)
+        var asked = try save(live, revivesTokens: way == .revivedTokens)
+        asked.lists = way == .chosenList ? .snapshot : nil
+        try close("/db", in: live)
+        try live.delete("/db")
+        if way == .rewind {
+            let revival = CreateRequest.revival(ZnodeRevival(owner: 0, version: 0, sequence: 0))
+            let create = CreateOperation(
+                path: "/db",
+                data: [],
+                acl: own,
+                request: revival,
+                options: []
+            )
+            #expect(try live.znode(.createZnode(create, .none)).error == nil)
+        } else {
+            try restore(asked)
+        }
+        #expect(try restore(saved).isEmpty && list(of: "/db", in: live) == own)
     }
 
     @Test func `the memory of lists is limited, and a restore does not guess beyond it`() throws {

@@ -172,7 +172,7 @@ package struct RestoreRemarks: Sendable {
     package let leftOut: [String]
     /// Whether the cluster grants no lock for a minute.
     package let delaysLocks: Bool
-    /// A line for each object that is not as the snapshot has it.
+    /// A line for each object that is not as the snapshot has it, and each warning.
     package let lines: [String]
 
     package init(leftOut: [String], delaysLocks: Bool, lines: [String]) {

@@ -23,7 +23,7 @@ struct OldBackup {
         let summary = machine.summary
         let first = RestoredIndex.first(
             above: summary.clientIndex,
-            wasAhead: RestoredIndex.isAhead(summary.clientIndex, at: savedMilliseconds),
+            of: .otherProgram,
             now: options.nowMilliseconds
         )
         try machine.forgetMembers(skippingTo: summary.restores.entry(ofClientIndex: first - 1))

@@ -28,6 +28,7 @@ struct RestoreConsent: ParsableArguments {
         by client: ConsulClient,
         asJSON: Bool
     ) async throws -> Bool {
+        if choices.lists != nil { try await Self.requireChoiceOfLists(at: client) }
         guard dryRun || !yes else { return true }
         try await Self.requireRight(at: client)
         var preview = Preview(file: name, address: client.address, differences: differences)
@@ -58,6 +59,20 @@ struct RestoreConsent: ParsableArguments {
             what: what,
             accepted: [500]
         )
+    }
+
+    /// A server before level 15 ignores `?lists`, and would show the snapshot's data to the present
+    /// readers. A later one refuses this value with a 400.
+    private static func requireChoiceOfLists(at client: ConsulClient) async throws {
+        let query: APIRequest.Query = [("stale", nil), ("dry-run", "true"), ("lists", "none")]
+        let what = "checking that the server takes --lists"
+        do throws(CommandFailure) {
+            _ = try await client.send(.put, "/v1/snapshot", query, what: what, accepted: [400])
+        } catch .refused(500, "stale not allowed for restore", _) {
+            throw CommandFailure.conditionNotMet(
+                "nothing was restored: this server is too old for --lists; upgrade it first"
+            )
+        }
     }
 
     /// Has the server check the snapshot as for a restore. `?stale` makes a server that knows no

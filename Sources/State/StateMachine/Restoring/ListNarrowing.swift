@@ -6,6 +6,8 @@ internal import LogCommands
 private struct ListNarrowing {
     enum Verdict {
         case saved, conflict, overruled
+        /// The saved list, which the user wants although it grants more than a present one.
+        case chosen([ACLEntry])
         case later([ACLEntry])
     }
 
@@ -35,10 +37,16 @@ private struct ListNarrowing {
         let own = try saved.aclEntries(record.acl)
         var lists: [[ACLEntry]] = []
         if let present { lists.append(try later.aclEntries(present.acl)) }
-        if let removed { lists.append(try removed.entries) }
+        if let removed { lists.append(try removed.contents.entries) }
         var verdict = Verdict.conflict
-        let list = ListRule.list(saved: own, present: lists, choice: terms.lists)
-        if let list { verdict = list == own ? .saved : .later(list) }
+        let list =
+            terms.revivesTokens
+            ? own : ListRule.list(saved: own, present: lists, choice: terms.lists)
+        if let list, list != own {
+            verdict = .later(list)
+        } else if list != nil {
+            verdict = lists.allSatisfy { own.grantsNothing(beyond: $0) } ? .saved : .chosen(own)
+        }
         if terms.isOverruled, let present, present.acl != .open || isSet,
             !lists[0].grantsNothing(beyond: list ?? own)
         {
@@ -78,8 +86,14 @@ extension ApplyTransaction {
                 if removed != nil, try removed == view.removedList(key.rawSpan) { removed = nil }
             }
             if present == nil, removed == nil {
-                if doubts { report.forgotten.add(try path(key, row)) }
+                if doubts, terms.lists == nil { report.forgotten.add(try path(key, row)) }
+                if doubts { report.add(.unchecked, "znode", ByteString(try path(key, row))) }
                 continue
+            }
+            if !terms.revivesTokens, terms.lists != .present, try removed?.contents.isCut == true {
+                if terms.lists == nil { report.forgotten.add(try path(key, row)) }
+                report.add(.unchecked, "znode", ByteString(try path(key, row)))
+                removed = nil
             }
             switch try narrowing.verdict(
                 on: record,
@@ -89,6 +103,11 @@ extension ApplyTransaction {
                 in: later
             ) {
             case .saved: break
+            case .chosen(let list):
+                // As a list that was set, it ends what is remembered of this path.
+                guard record.aversion == 0 else { break }
+                if terms.isRunning { try keepOriginal(record, key: key) }
+                try relist(record, key: key, by: list, versionMin: 0)
             case .conflict: report.conflicts.add(try path(key, row))
             case .overruled: report.overruled.add(try path(key, row))
             case .later(let list):
@@ -104,7 +123,7 @@ extension ApplyTransaction {
     private func mayHaveForgotten(_ later: borrowing StateView, _ terms: Reconciliation)
         throws(StateError) -> Bool
     {
-        guard terms.lineage != .foreign, terms.lists == nil else { return false }
+        guard terms.lineage != .foreign, !terms.revivesTokens else { return false }
         if terms.savedLevel < .fifteen, try later.summary.aclNewest > AccessListSweep.countMin {
             return true
         }
@@ -129,6 +148,7 @@ extension ApplyTransaction {
 
     private mutating func resetLists(_ report: inout RestoreReport) throws(StateError) {
         report.forget(.relisted)
+        report.forget(.unchecked)
         var rows = RowPortions(withPrefix: Self.originalTag, in: tables.meta)
         while let (name, row) = try rows.next(in: view) {
             let key = Array(row.dropFirst(16))

@@ -11,6 +11,8 @@ struct Reconciliation {
     /// The level at which the state was saved.
     var savedLevel: ClusterLevel
     var lists: ListChoice?
+    /// Whether all rights are to be those of the saved state.
+    var revivesTokens = false
     /// Whether the later state is that of the cluster into which the restore goes.
     var isRunning = false
     /// Whether `LaterLists` will have the last word.
@@ -29,10 +31,11 @@ extension Machine {
     ) throws(StateError) -> RestoreReport {
         let end = try later.summary
         let lineage = Lineage(of: summary, to: end, isSameCluster: true)
-        let terms = Reconciliation(lineage: lineage, savedLevel: summary.level, lists: lists)
+        var terms = Reconciliation(lineage: lineage, savedLevel: summary.level, lists: lists)
+        terms.revivesTokens = revivesTokens
         var report = RestoreReport()
         try edit(at: end.clientIndex) { batch throws(StateError) in
-            if !revivesTokens, try batch.reconcile(with: later, terms, &report) {
+            if try batch.reconcile(with: later, terms, &report) {
                 try batch.keepManagementTokens(of: later)
             }
             try batch.inherit(from: later)
@@ -49,7 +52,7 @@ extension ApplyTransaction {
         _ report: inout RestoreReport
     ) throws(StateError) -> Bool {
         var losesManagement = false
-        if terms.scope.hasConsulData {
+        if terms.scope.hasConsulData, !terms.revivesTokens {
             report.displacedCount = try later.countDisplaced(of: view)
             let descent = try Descent(terms.lineage, from: view, to: later)
             losesManagement = try deleteTokens(revokedIn: later, descent, &report)

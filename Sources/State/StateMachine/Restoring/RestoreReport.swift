@@ -26,6 +26,7 @@ public struct RestoreReport: Sendable {
         case deleted = "stays deleted"
         case changed = "keeps its later form"
         case relisted = "keeps its later access list"
+        case unchecked = "has the snapshot's access list, since its last one is unknown"
     }
 
     private var fates: [Fate: Names] = [:]
@@ -43,7 +44,9 @@ public struct RestoreReport: Sendable {
     public init() {}
 
     mutating func add(_ fate: Fate, _ kind: String, _ name: ByteString) {
-        let limit = fate == .relisted ? RestoreLimits.reportedZnodesMax : TokenTable.objectsMax
+        let limit =
+            [.relisted, .unchecked].contains(fate)
+            ? RestoreLimits.reportedZnodesMax : TokenTable.objectsMax
         fates[fate, default: Names()].add(Array("\(kind) ".utf8) + name.bytes, limit: Int(limit))
     }
 
@@ -83,7 +86,8 @@ public struct RestoreReport: Sendable {
         var reasons: [String] = []
         if conflicts.count > 0 {
             reasons.append(
-                "the present access list and the snapshot's each grant something that the other "
+                "the snapshot's access list and the present one, or the one with which the znode "
+                    + "was deleted, each grant something that the other "
                     + "does not, at \(conflicts). For these znodes, --lists present "
                     + "(?lists=present) shows the snapshot's data to those who have access now, "
                     + "and --lists snapshot (?lists=snapshot) gives access back to those who had it"
@@ -91,9 +95,10 @@ public struct RestoreReport: Sendable {
         }
         if forgotten.count > 0 {
             reasons.append(
-                "the cluster does not know whether the access lists of these znodes were narrowed "
-                    + "before they were deleted: \(forgotten). With --lists snapshot "
-                    + "(?lists=snapshot) or --lists present they return with the snapshot's lists"
+                "the cluster does not know the whole access lists with which these znodes were "
+                    + "deleted: \(forgotten). With --lists snapshot (?lists=snapshot) they return "
+                    + "with the snapshot's lists, which may grant more; --lists present takes "
+                    + "what is known of the last ones"
             )
         }
         return reasons.isEmpty ? nil : reasons.joined(separator: "; and ")

@@ -12,8 +12,7 @@ public struct RestoreSource: Sendable {
     /// all other changes of ACLs and of the znodes' access lists.
     public var revivesTokens = false
     public var lists: ListChoice?
-    /// See `RestoredIndex.first`.
-    public var wasAhead = false
+    public var origin = RestoredIndex.Origin.undated
     /// Whether holders from the snapshot's cluster may still be at work, if that is another one.
     public var delaysLocks = true
     /// The ID of the snapshot's cluster; nil if it has none, as another program's snapshot.
@@ -50,21 +49,20 @@ public struct RestoreSource: Sendable {
     public mutating func decide(by live: borrowing StateView, now: Int64) throws(StateError) {
         let (lineage, end) = (try lineage(to: live), try live.summary)
         (remaining, start) = (RestoredTable.allCases[...], [])
-        let index = RestoredIndex.first(above: summary.clientIndex, wasAhead: wasAhead, now: now)
+        let index = RestoredIndex.first(above: summary.clientIndex, of: origin, now: now)
         decision = RestoreDecision(foreignIndex: min(index, RestoreLimits.indexMax), condition: [])
         report.lengthensIndex =
             summary.level == .fourteen && lineage == .foreign
             && max(end.clientIndex, summary.clientIndex) < RestoredIndex.tooLong
-        guard !revivesTokens else { return }
         var terms = Reconciliation(lineage: lineage, scope: scope, savedLevel: savedLevel)
-        (terms.lists, terms.isRunning, terms.isOverruled) = (
-            lists, true, summary.level == .fourteen
-        )
+        (terms.lists, terms.revivesTokens, terms.isRunning) = (lists, revivesTokens, true)
+        terms.isOverruled = summary.level == .fourteen && !revivesTokens
         let machine = try Machine(environment: environment, tables: tables)
         try machine.edit(at: end.clientIndex) { batch throws(StateError) in
             _ = try batch.reconcile(with: live, terms, &report)
         }
         summary = machine.summary
+        guard !revivesTokens else { return }
         var (condition, pieces) = (try RestoreCondition(lineage, end, in: live), self)
         while let piece = try pieces.nextPiece(), try condition.learnLists(in: piece) {}
         pieces = self

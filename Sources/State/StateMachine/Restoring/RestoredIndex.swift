@@ -11,20 +11,29 @@ public enum RestoredIndex {
     private static let startMilliseconds: Int64 = 1_767_225_600_000
     private static let countPerMillisecond: UInt64 = 100
 
-    /// Whether an index was above the clock's count at a time, in milliseconds since 1970.
-    public static func isAhead(_ index: UInt64, at time: Int64) -> Bool { index >= count(at: time) }
+    public enum Origin: Sendable {
+        /// The state was saved at this time, in milliseconds since 1970.
+        case saved(at: Int64)
+        case undated
+        /// It is an undated state of ZooKeeper or Consul, whose indexes follow no clock.
+        case otherProgram
+    }
 
-    /// A state that is ahead of the clock, as one from ZooKeeper can be, skips a tenth of the
-    /// clock's count. So a later restore of it also begins above an earlier one.
+    /// A state may be ahead of the clock, as one from ZooKeeper can be. It then keeps its lead, or
+    /// if its time is unknown, skips a tenth of the clock's count. So a later restore of it also
+    /// begins above an earlier one.
     /// - Parameters:
     ///   - last: the state's last index, as clients see it.
-    ///   - wasAhead: whether it may have been ahead at an earlier restore, though the clock has
-    ///     passed it since.
     ///   - now: milliseconds since 1970.
-    public static func first(above last: UInt64, wasAhead: Bool = false, now: Int64) -> UInt64 {
-        let count = count(at: now)
-        guard wasAhead || last >= count else { return count }
-        return max(count, min(last, RestoreLimits.indexMax) + count / 10)
+    public static func first(above last: UInt64, of origin: Origin = .undated, now: Int64) -> UInt64
+    {
+        let (last, present) = (min(last, RestoreLimits.indexMax), count(at: now))
+        switch origin {
+        case .saved(let time) where count(at: time) < present:
+            return max(present, last + present - count(at: time))
+        case .saved, .undated: return last < present ? present : last + present / 10
+        case .otherProgram: return max(present, last + present / 10)
+        }
     }
 
     private static func count(at time: Int64) -> UInt64 {

@@ -10,20 +10,20 @@ package import LogCommands
 /// "removed" 00 hash of the znode's key    turn UInt64, index UInt64, hash of the list
 /// "removed" 01 slot UInt32                index UInt64, hash of the znode's key
 /// "removed" 02                            the number of lists that the ring has taken, UInt64
-/// "removed" 03 hash of a list             the number of its users UInt64, the list (`ACLCodec`)
+/// "removed" 03 hash of a list             the number of its users UInt64, the list
 /// ```
 /// A hash is the first half of a SHA-256. A full ring forgets its oldest list. Changing a limit
 /// needs a new level.
 struct RemovedList: Equatable {
     /// The index of the entry that removed the znode.
     let index: UInt64
-    /// Encoded by `ACLCodec`.
+    /// Encoded by `ACLCodec`, and followed by a zero byte if it was cut.
     let list: [UInt8]
 
     static let capacity: UInt64 = 100_000
     /// A longer list loses its last entries, which only narrows it. This limits the work and the
     /// room that a deletion takes.
-    static let bytesMax = 1_024
+    static let bytesMax = 4_000
 
     static let tag = Array("removed".utf8)
     fileprivate static let turnKey = tag + [2]
@@ -42,23 +42,39 @@ struct RemovedList: Equatable {
         return writer.bytes
     }
 
-    fileprivate static func encoded(_ entries: [ACLEntry]) -> [UInt8] {
-        var bytes = 0
-        let kept = entries.prefix { entry in
-            bytes += entry.identity.scheme.bytes.count + entry.identity.id.bytes.count + 4
-            return bytes <= bytesMax
+    /// Reads no more of a list than it keeps.
+    fileprivate static func kept(of list: RawSpan) throws(BytesError) -> [UInt8] {
+        guard list.byteCount > bytesMax else {
+            _ = try ACLCodec.decodeAll(list)
+            return list.copiedBytes()
+        }
+        var reader = SpanReader(list)
+        _ = try reader.varint()
+        let start = reader.offset
+        var (count, end) = (UInt64(0), start)
+        while true {
+            _ = try reader.signedVarint()
+            for _ in 0..<2 { _ = try reader.varBytes().byteCount }
+            if reader.offset > bytesMax { break }
+            (count, end) = (count + 1, reader.offset)
         }
         // An empty list would allow everything.
-        let isEmptied = kept.isEmpty && !entries.isEmpty
-        return ACLCodec.encode(isEmptied ? [.init(permissions: [], identity: .anyone)] : [] + kept)
+        if count == 0 { return ACLCodec.encode([.init(permissions: [], identity: .anyone)]) + [0] }
+        var writer = ByteWriter(reserving: bytesMax + 1)
+        writer.varint(count)
+        writer.append(list.extracting(start..<end))
+        return writer.bytes + [0]
     }
 
-    var entries: [ACLEntry] {
+    /// The entries, and whether the znode had more.
+    var contents: (entries: [ACLEntry], isCut: Bool) {
         get throws(StateError) {
             let list = list
-            do throws(BytesError) { return try ACLCodec.decodeAll(list.rawSpan) } catch {
-                throw .damaged(table: "meta", detail: "list of a removed znode: \(error)")
-            }
+            var reader = SpanReader(list.rawSpan)
+            do throws(BytesError) {
+                let entries = try ACLCodec.decode(&reader)
+                return (entries, !reader.isAtEnd)
+            } catch { throw .damaged(table: "meta", detail: "list of a removed znode: \(error)") }
         }
     }
 }
@@ -84,7 +100,7 @@ extension StateView {
         if record?.hasChangedList != true, let removed = try removedList(key.span),
             removed.index > index
         {
-            lists.append(try removed.entries)
+            lists.append(try removed.contents.entries)
         }
         return lists
     }
@@ -143,7 +159,11 @@ extension StateView {
     /// A list as `RemovedList` keeps it; nil if a restored snapshot has left it missing or
     /// malformed, since an error would stop every member.
     func listToRemember(_ id: ACLID) throws(StateError) -> [UInt8]? {
-        do { return RemovedList.encoded(try aclEntries(id)) } catch .damaged { return nil }
+        if id == .open { return ACLCodec.open }
+        do throws(StateError) {
+            let list = try encodedList(id)
+            return try? RemovedList.kept(of: list)
+        } catch .damaged { return nil }
     }
 }
 
@@ -155,6 +175,17 @@ extension ApplyTransaction {
         }
         let path = RemovedList.hash(key.copiedBytes())
         try remember(RemovedList(index: entry.index, list: list), at: path)
+    }
+
+    /// An undo, a rewind or an import sets the list of a znode that it brings back, as `setACL`
+    /// would, so that list takes the place of a remembered one.
+    @inline(never)
+    mutating func replaceRemovedList(by record: ZnodeRecord, key: RawSpan) throws(StateError) {
+        guard summary.level >= .fifteen, try view.removedListCount > 0,
+            let removed = try view.removedList(key),
+            try removed.list != view.listToRemember(record.acl)
+        else { return }
+        try rememberList(of: record, key: key)
     }
 
     /// Adds what a later state of the cluster has remembered since this one.
