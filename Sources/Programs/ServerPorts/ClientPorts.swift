@@ -40,9 +40,11 @@ package struct ClientPorts {
             loops,
             ConnectionDrainer(retire: frontEnd.retire, remains: frontEnd.hasConnections),
             for: .clientsAndProbes,
-            initializeCertified: { try frontEnd.initialize($0, subject: $1.subjectID) },
+            initializeCertified: {
+                try frontEnd.initialize($0, subject: $1.subjectID, mayHaveTLS: true)
+            },
             initializePlain: { try frontEnd.initialize($0, carrier: Listener.carrier) },
-            initialize: { try frontEnd.initialize($0) }
+            initialize: { try frontEnd.initialize($0, mayHaveTLS: true) }
         )
         frontEnd.ports = (listener.port("zookeeper") ?? -1, listener.port("zookeeper-secure") ?? -1)
         return (frontEnd, listener)

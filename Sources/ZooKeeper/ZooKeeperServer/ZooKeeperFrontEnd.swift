@@ -92,10 +92,12 @@ package final class ZooKeeperFrontEnd: Sendable {
     /// the handlers of TLS were added.
     /// - Parameters:
     ///   - subject: the subject of the client's verified certificate.
+    ///   - mayHaveTLS: whether its port has TLS.
     ///   - carrier: lets the connection move between loops; nil if the channel has other handlers.
     package func initialize(
         _ channel: any Channel,
         subject: String? = nil,
+        mayHaveTLS: Bool = false,
         carrier: SocketCarrier? = nil
     ) throws {
         guard let loop = loop(of: channel) else { throw ZooKeeperRejection.noPort }
@@ -114,7 +116,9 @@ package final class ZooKeeperFrontEnd: Sendable {
                 if let carrier, self.loops.count > 1 {
                     connection.ticket = ConnectionMove.Ticket(carrier: carrier, place: place)
                 }
-                try channel.pipeline.syncOperations.addHandler(connection)
+                let handlers = channel.pipeline.syncOperations
+                if mayHaveTLS { try handlers.addHandler(LastFrameSplitter()) }
+                try handlers.addHandler(connection)
             },
             refuse: { [limit = settings.limits.connectionsPerAddressMax] in
                 loop.traffic.connectionsRejected += 1

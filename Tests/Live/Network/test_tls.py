@@ -15,6 +15,7 @@ import consul
 import pytest
 
 from harness.certificates import Authority, Paper
+from harness.jute import Session, path_watch
 from harness.servers import JAVA, REPOSITORY, http_get, open_files
 from harness.waiting import eventually, let_pass, throughout
 from harness.common.tls import Secure, ask, context, secure
@@ -178,6 +179,17 @@ def test_removing_an_authority_closes_the_connections_of_its_clients_alone(start
         trusted.write_bytes(authority.certificate.read_bytes())
         eventually(lambda: "closed 1 connections, since a CA was removed" in server.log(), 20)
         assert is_served(kept) and not is_served(ended)
+
+
+def test_the_last_of_several_replies_has_a_record_of_its_own(shared_server, authority, papers):
+    """kazoo waits for its socket before each frame, so it found such a reply only at its next ping."""
+    with secure(shared_server.secure["zookeeper"], context(authority, papers["client"])) as stream:
+        Session(stream).send_together("exists", [path_watch("/missing")] * 5)
+        earlier = b""
+        while len(earlier) < 4 * 20:
+            earlier += stream.recv(4 * 20 - len(earlier))
+        assert stream.pending() == 0
+        assert len(stream.recv(100)) == 20
 
 
 def test_a_client_that_ends_its_side_gets_its_answer(shared_server, authority, papers):
