@@ -55,7 +55,8 @@ struct UnpackedSnapshot {
                 (owner, byteCount) = (state, try state.environment.usedBytes())
                 (environment, source.origin) = (state.environment, .otherProgram)
                 leftOut = report.leftOut.map { "\($0.count) \($0.kind)" }
-                warnings = report.warnings
+                // A running server has its settings.
+                warnings = report.warnings.filter { !$0.hasPrefix("the server starts only") }
                 hasConsulsTokens = report.hasTokens
             }
         } catch { throw RestoreError.blamingFile(for: error) }

@@ -118,6 +118,22 @@ import ZooKeeperProtocol
         #expect(try state() == ["v", "anyone", "cdrwa"])
     }
 
+    @Test func `a list that is remembered only in part needs a choice`() throws {
+        try create("/a", "old", [.open])
+        let saved = try backup()
+        try set(
+            "/a",
+            list: (0..<400).flatMap {
+                Self.list("r", for: ByteString("10.0.\($0 / 200).\($0 % 200)"))
+            }
+        )
+        try delete("/a")
+        let refusal = try node.ask("POST", "rewind?znode=/a", body: saved, expecting: 409)
+        #expect(refusal["Names"] as? [String] == ["/a"])
+        try node.ask("POST", "rewind?znode=/a&lists=snapshot", body: saved)
+        #expect(try state() == ["old", "anyone", "cdrwa"])
+    }
+
     @Test func `a znode that is left alone needs no choice`() throws {
         try create("/a", "old", Self.list("r"))
         try create("/a/b", "old", [.open])

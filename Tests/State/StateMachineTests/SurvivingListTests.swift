@@ -158,9 +158,29 @@ extension SurvivorTests {
         try live.delete("/db")
         #expect(try decide(saved).report.refusal?.contains("deleted: /db. ") == true)
         saved.lists = .present
-        try restore(saved)
+        #expect(
+            try restore(saved) == ["has only the first entries of its later access list: znode /db"]
+        )
         let list = try #require(try list(of: "/db", in: live))
         #expect((100..<400).contains(list.count) && users.starts(with: list))
+    }
+
+    @Test func `a stranger's import ends no memory of a list`() throws {
+        try live.create("/db", "secret")
+        let saved = try save(live)
+        try close("/db", in: live)
+        try live.delete("/db")
+        let revival = CreateRequest.revival(ZnodeRevival(owner: 0, version: 0, sequence: 0))
+        let create = CreateOperation(
+            path: "/db",
+            data: [],
+            acl: [.open],
+            request: revival,
+            options: []
+        )
+        #expect(try live.znode(.createZnode(create, .none)).error == nil)
+        try restore(saved)
+        #expect(try list(of: "/db", in: live) == Self.closed)
     }
 
     enum Reopening: CaseIterable { case rewind, revivedTokens, chosenList }
@@ -185,7 +205,7 @@ extension SurvivorTests {
                 request: revival,
                 options: []
             )
-            #expect(try live.znode(.createZnode(create, .none)).error == nil)
+            #expect(try live.znode(.createZnode(create, IdentityList([Self.user]))).error == nil)
         } else {
             try restore(asked)
         }

@@ -32,8 +32,13 @@ struct BackupLists {
     mutating func settle(_ step: inout ReversalPlan.Step, in view: borrowing StateView) throws {
         guard step.action != .delete, let saved = step.past.accessList else { return }
         let path = step.name.bytes
-        var present = try view.presentLists(of: path.rawSpan, after: since)
+        let found = try view.presentLists(of: path.rawSpan, after: since)
+        var present = found.lists
         step.past.lastList = present.dropFirst(step.present == nil ? 0 : 1).last
+        if found.isCut, choice != .present {
+            present.removeLast()
+            if choice == nil { return doubtful.append(step.name) }
+        }
         // An ephemeral znode is deleted, with its list, to make room for the backup's.
         if step.present?.isOfSession == true { present.removeFirst() }
         if present.isEmpty, mayHaveForgotten { doubtful.append(step.name) }
@@ -61,7 +66,7 @@ struct BackupLists {
         guard doubtful.isEmpty else {
             let message =
                 "its access list may have been narrowed before it was deleted, which the cluster "
-                + "does not remember, so nothing was changed; accept the backup's list with "
+                + "does not fully remember, so nothing was changed; accept the backup's list with "
                 + "--lists snapshot, or by HTTP with ?lists=snapshot"
             throw .refusal(409, message, names: doubtful)
         }

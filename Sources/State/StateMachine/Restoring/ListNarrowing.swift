@@ -90,7 +90,8 @@ extension ApplyTransaction {
                 if doubts { report.add(.unchecked, "znode", ByteString(try path(key, row))) }
                 continue
             }
-            if !terms.revivesTokens, terms.lists != .present, try removed?.contents.isCut == true {
+            let isCut = try removed?.contents.isCut == true
+            if isCut, !terms.revivesTokens, terms.lists != .present {
                 if terms.lists == nil { report.forgotten.add(try path(key, row)) }
                 report.add(.unchecked, "znode", ByteString(try path(key, row)))
                 removed = nil
@@ -111,7 +112,11 @@ extension ApplyTransaction {
             case .conflict: report.conflicts.add(try path(key, row))
             case .overruled: report.overruled.add(try path(key, row))
             case .later(let list):
-                report.add(.relisted, "znode", ByteString(try path(key, row)))
+                report.add(
+                    isCut && removed != nil ? .cut : .relisted,
+                    "znode",
+                    ByteString(try path(key, row))
+                )
                 if terms.isRunning { try keepOriginal(record, key: key) }
                 try relist(record, key: key, by: list, versionMin: present?.aversion ?? 0)
             }
@@ -147,8 +152,7 @@ extension ApplyTransaction {
     }
 
     private mutating func resetLists(_ report: inout RestoreReport) throws(StateError) {
-        report.forget(.relisted)
-        report.forget(.unchecked)
+        for fate in RestoreReport.Fate.ofZnodes { report.forget(fate) }
         var rows = RowPortions(withPrefix: Self.originalTag, in: tables.meta)
         while let (name, row) = try rows.next(in: view) {
             let key = Array(row.dropFirst(16))

@@ -27,6 +27,9 @@ public struct RestoreReport: Sendable {
         case changed = "keeps its later form"
         case relisted = "keeps its later access list"
         case unchecked = "has the snapshot's access list, since its last one is unknown"
+        case cut = "has only the first entries of its later access list"
+
+        static let ofZnodes: [Fate] = [.relisted, .unchecked, .cut]
     }
 
     private var fates: [Fate: Names] = [:]
@@ -45,7 +48,7 @@ public struct RestoreReport: Sendable {
 
     mutating func add(_ fate: Fate, _ kind: String, _ name: ByteString) {
         let limit =
-            [.relisted, .unchecked].contains(fate)
+            Fate.ofZnodes.contains(fate)
             ? RestoreLimits.reportedZnodesMax : TokenTable.objectsMax
         fates[fate, default: Names()].add(Array("\(kind) ".utf8) + name.bytes, limit: Int(limit))
     }

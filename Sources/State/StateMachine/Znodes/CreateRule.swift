@@ -59,7 +59,7 @@ extension ApplyTransaction {
         }
         let list = try store(given, encoded: operation.acl, identities)
         let record = try insert(path.rawSpan, data: data, acl: list, mode: mode, key: key.span)
-        if mode.isRevival { try replaceRemovedList(by: record, key: key.span) }
+        if mode.isRevival { try replaceRemovedList(by: record, key: key.span, identities) }
         try count(child: parent, key: parentKey.span)
         try recordZnode(
             .create,

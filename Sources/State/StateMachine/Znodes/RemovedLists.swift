@@ -88,8 +88,9 @@ extension ZnodeRecord {
 extension StateView {
     /// The lists that `ListRule` compares with a saved one: the znode's, and the one with which a
     /// znode of that path was deleted after this index, unless a list has been set there since.
+    /// `isCut` says that only a part of that last one is remembered.
     package func presentLists(of path: RawSpan, after index: UInt64) throws(StateError)
-        -> [[ACLEntry]]
+        -> (lists: [[ACLEntry]], isCut: Bool)
     {
         var key = KeyBuffer()
         var scratch = ByteWriter()
@@ -100,9 +101,10 @@ extension StateView {
         if record?.hasChangedList != true, let removed = try removedList(key.span),
             removed.index > index
         {
-            lists.append(try removed.contents.entries)
+            let (entries, isCut) = try removed.contents
+            return (lists + [entries], isCut)
         }
-        return lists
+        return (lists, false)
     }
 
     /// Whether a list that was removed after this index may be forgotten.
@@ -177,13 +179,16 @@ extension ApplyTransaction {
         try remember(RemovedList(index: entry.index, list: list), at: path)
     }
 
-    /// An undo, a rewind or an import sets the list of a znode that it brings back, as `setACL`
-    /// would, so that list takes the place of a remembered one.
+    /// An undo, a rewind or an import sets the list of a znode that it brings back. That list takes
+    /// the place of a remembered one, if that one would have let the client change it.
     @inline(never)
-    mutating func replaceRemovedList(by record: ZnodeRecord, key: RawSpan) throws(StateError) {
+    mutating func replaceRemovedList(by record: ZnodeRecord, key: RawSpan, _ identities: RawSpan)
+        throws(StateError)
+    {
         guard summary.level >= .fifteen, try view.removedListCount > 0,
             let removed = try view.removedList(key),
-            try removed.list != view.listToRemember(record.acl)
+            try removed.list != view.listToRemember(record.acl),
+            try accessCheck(identities).rules.allow(.admin, by: try removed.contents.entries)
         else { return }
         try rememberList(of: record, key: key)
     }

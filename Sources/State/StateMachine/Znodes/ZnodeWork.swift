@@ -52,7 +52,7 @@ extension ApplyTransaction {
         return verdict
     }
 
-    private mutating func accessCheck(_ identities: RawSpan) throws(StateError) -> AccessCheck {
+    mutating func accessCheck(_ identities: RawSpan) throws(StateError) -> AccessCheck {
         if let known = entry.znodes.access { return known }
         do throws(BytesError) {
             var reader = SpanReader(identities)
