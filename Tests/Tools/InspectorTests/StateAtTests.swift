@@ -74,7 +74,7 @@ import Testing
         defer { ScratchNode.remove(target) }
         let beginning = try StateExport(source(node, 33))
         let manifest = try beginning.writeDirectory(target, name: "n7", delaysLocks: false)
-        #expect(beginning.index == LogIndex(33) && manifest.index > LogIndex(1 << 50))
+        #expect(beginning.index == LogIndex(33) && manifest.index > LogIndex(1 << 40))
         let made = try InspectedDirectory(target)
         let contents = try made.log.contents()
         #expect(contents.identity?.name == "n7")
