@@ -130,6 +130,7 @@ import ZooKeeperProtocol
         try delete("/a")
         let refusal = try node.ask("POST", "rewind?znode=/a", body: saved, expecting: 409)
         #expect(refusal["Names"] as? [String] == ["/a"])
+        try node.ask("POST", "rewind?znode=/a&lists=present", body: saved, expecting: 409)
         try node.ask("POST", "rewind?znode=/a&lists=snapshot", body: saved)
         #expect(try state() == ["old", "anyone", "cdrwa"])
     }

@@ -35,9 +35,10 @@ struct BackupLists {
         let found = try view.presentLists(of: path.rawSpan, after: since)
         var present = found.lists
         step.past.lastList = present.dropFirst(step.present == nil ? 0 : 1).last
-        if found.isCut, choice != .present {
+        if found.isCut {
+            // A part of a list may lack its administrators.
+            guard choice == .snapshot else { return doubtful.append(step.name) }
             present.removeLast()
-            if choice == nil { return doubtful.append(step.name) }
         }
         // An ephemeral znode is deleted, with its list, to make room for the backup's.
         if step.present?.isOfSession == true { present.removeFirst() }
