@@ -21,6 +21,9 @@ static const unsigned char actions_folders_js[] = {
 static const unsigned char actions_import_js[] = {
 #embed "files/actions/import.js"
 };
+static const unsigned char actions_keyimport_js[] = {
+#embed "files/actions/keyimport.js"
+};
 static const unsigned char actions_merge_js[] = {
 #embed "files/actions/merge.js"
 };
@@ -29,6 +32,9 @@ static const unsigned char actions_preview_js[] = {
 };
 static const unsigned char actions_undo_js[] = {
 #embed "files/actions/undo.js"
+};
+static const unsigned char actions_znodeimport_js[] = {
+#embed "files/actions/znodeimport.js"
 };
 static const unsigned char core_api_js[] = {
 #embed "files/core/api.js"
@@ -199,9 +205,11 @@ const struct console_file console_files[] = {
     ROW("actions/export.js", actions_export_js),
     ROW("actions/folders.js", actions_folders_js),
     ROW("actions/import.js", actions_import_js),
+    ROW("actions/keyimport.js", actions_keyimport_js),
     ROW("actions/merge.js", actions_merge_js),
     ROW("actions/preview.js", actions_preview_js),
     ROW("actions/undo.js", actions_undo_js),
+    ROW("actions/znodeimport.js", actions_znodeimport_js),
     ROW("core/api.js", core_api_js),
     ROW("core/bytes.js", core_bytes_js),
     ROW("core/content.js", core_content_js),

@@ -37,7 +37,11 @@ export function deleteButton(tree, path, { isAlone, label = 'Delete' }) {
  * @param {string} folder
  */
 export function importButton(tree, folder) {
-  return workButton('Import', async () => (await import('../actions/import.js')).askToImport(tree, folder));
+  return workButton('Import', async () => {
+    const rules = tree.noun === 'key' ? import('../actions/keyimport.js') : import('../actions/znodeimport.js');
+    const [{ askToImport }, { importer }] = await Promise.all([import('../actions/import.js'), rules]);
+    askToImport(tree, folder, importer);
+  });
 }
 
 /**
