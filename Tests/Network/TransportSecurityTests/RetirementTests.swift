@@ -33,6 +33,15 @@ import Testing
         #expect(holders(["n1.server.dc1.roost"], "app") == ["servers/n1", "programs/app"])
     }
 
+    @Test func `without a common name, a program is known by its DNS names, and a server is not`() {
+        func holders(_ names: String...) -> [String] {
+            CertificateFacts.holders(named: names, commonNames: [])
+        }
+        #expect(holders("a.svc", "a") == ["programs/a.svc", "programs/a"])
+        #expect(holders("n1.server.dc1.roost", "roost") == ["servers/n1"])
+        #expect(holders("server.dc1.roost", "roost").isEmpty)
+    }
+
     @Test func `a use is forgotten after its time, or behind twice as many others`() {
         let uses = RecentUses<Int>(countMax: 2)
         for number in 1...5 { uses.note(number, now: Int64(number)) }

@@ -24,7 +24,7 @@ package struct CertificateFacts: Hashable, Sendable {
     package var serial = ""
     package var isAuthority = false
     /// Whom it identifies: servers/NAME for each node in its names, and programs/NAME for each
-    /// other common name.
+    /// other common name. A program without a common name is known by its DNS names.
     package var holders: [String] = []
 }
 
@@ -35,6 +35,7 @@ extension CertificateFacts {
         subjectID = certificate.subject.id
         hosts = CertifiedHosts(certificate.alternativeNames)
         names = hosts.names + hosts.addresses
+        holders = Self.holders(named: hosts.names, commonNames: certificate.subject.commonNames)
         hosts.names += certificate.commonHosts
         notBefore = certificate.notBefore
         notAfter = certificate.notAfter
@@ -42,7 +43,6 @@ extension CertificateFacts {
         servesClients = certificate.servedSides.client
         serial = Self.serial(of: certificate)
         isAuthority = certificate.isAuthority
-        holders = Self.holders(named: names, commonNames: certificate.subject.commonNames)
     }
 
     static func holders(named names: [String], commonNames: [String]) -> [String] {
@@ -51,17 +51,23 @@ extension CertificateFacts {
             let isOfNode = labels.count == 4 && labels[1] == "server" && labels[3] == "roost"
             return isOfNode ? String(labels[0]) : nil
         }
-        let programs = commonNames.filter { !nodes.contains($0.lowercased()) }
+        // Servers share their other DNS names, so a ban of one of those would end them all.
+        let isOfServer = !nodes.isEmpty || names.contains(where: isSharedByServers)
+        let programs =
+            commonNames.isEmpty && !isOfServer
+            ? names : commonNames.filter { !nodes.contains($0.lowercased()) }
         return nodes.map { "servers/\($0)" } + programs.map { "programs/\($0)" }
     }
 
     /// Whether it has the name that all servers share, and none of a single server, so that no ban
     /// of a server ends it.
     var isOfAnyServer: Bool {
-        let isShared = names.contains { name in
-            name.hasPrefix("server.") && (name.hasSuffix(".roost") || name.hasSuffix(".consul"))
-        }
-        return isShared && !holders.contains { $0.hasPrefix("servers/") }
+        names.contains(where: Self.isSharedByServers)
+            && !holders.contains { $0.hasPrefix("servers/") }
+    }
+
+    private static func isSharedByServers(_ name: String) -> Bool {
+        name.hasPrefix("server.") && (name.hasSuffix(".roost") || name.hasSuffix(".consul"))
     }
 
     static func serial(of certificate: ParsedCertificate) -> String {
