@@ -320,6 +320,7 @@ import Testing
         ("enforceAuthScheme=sasl\n", "write enforce.auth.schemes,"),
         ("quorum.auth.enableSASL=true\n", "write quorum.auth.enableSasl,"),
         ("clientPortAdress=127.0.0.1\n", "write clientPortAddress,"),
+        ("ssl.server.trustStore.location=/clients.pem\n", "only ssl.trustStore admits clients"),
     ])
     func `a demand for authentication is never dropped`(_ lines: String, _ told: String) {
         #expect(Machine(Machine.standalone + lines).refusal.contains(told))

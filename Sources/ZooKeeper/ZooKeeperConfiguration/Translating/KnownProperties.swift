@@ -274,6 +274,14 @@ enum KnownProperties {
             "DigestAuthenticationProvider.enabled",
             .refused("the scheme digest cannot be turned off; remove it", unless: "true")
         ),
+        (
+            "ssl.server.trustStore.location",
+            .refused(
+                "only ssl.trustStore admits clients; replace the keys ssl.trustStore.* by "
+                    + "those of ssl.server.trustStore.*, without \"server.\"",
+                unless: ""
+            )
+        ),
         ("ensembleAuthName", .refused("the scheme ensemble is not served; remove it", unless: "")),
         ("oraclePath", .refused("Roost has no oracle; add a third server, and remove it")),
     ]
