@@ -145,7 +145,7 @@ def rewinding(operator: Operator, wish: Wish, is_of_keys: bool, *words: object) 
     world, source, present = operator.world, wish.source, wish.replaced
     only_missing = world.chance(0.25)
     if is_of_keys:
-        folder = world.random.choice(["app/", *(key.rpartition("/")[0] + "/" for key in source.keys)])
+        folder = world.random.choice(["app/", *((key.rpartition("/")[0] or "app") + "/" for key in source.keys)])
         subject = [folder, "--recursive"]
         wish.keys = {name for name in (*source.keys, *present.keys)
                      if name.startswith(folder) and not (only_missing and name in present.keys)}
