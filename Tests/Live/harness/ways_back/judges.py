@@ -131,7 +131,8 @@ def judge_objects(wish: Wish, after: Sight, said: str) -> Iterator[Finding]:
     for name in sorted(wish.objects - after.objects.keys()):
         kind = wish.source.objects[name]
         decision = wish.decisions.get(Grant(name, f"be a {kind}"))
-        if not names(said, name) and not (kind in ("policy", "role") and decision and decision.is_revoked):
+        is_named = names(said, wish.source.titles.get(name, name))
+        if not is_named and not (kind in ("policy", "role") and decision and decision.is_revoked):
             yield Finding(WHOLENESS, f"{kind} {name} is missing, and is not named")
 
 

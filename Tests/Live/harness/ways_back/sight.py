@@ -48,6 +48,8 @@ class Sight:
     znodes: dict[str, Znode] = field(default_factory=dict)
     #: The kind of each token, policy, role and query, by its ID.
     objects: dict[str, str] = field(default_factory=dict)
+    #: What messages call each policy and role, by its ID.
+    titles: dict[str, str] = field(default_factory=dict)
     access: frozenset[Grant] = frozenset()
 
     def grants(self) -> frozenset[Grant]:
@@ -115,7 +117,7 @@ def try_rights(site: Site, paths: list[str]) -> dict[str, frozenset[tuple[str, s
 
 def see_access(site: Site, sight: Sight, secrets: dict[str, str]) -> Sight:
     """`secrets` has every token that was ever made, by its accessor."""
-    objects, access = {}, set()
+    objects, titles, access = {}, {}, set()
     for accessor, secret in secrets.items():
         status, answers = site.ask("POST", "internal/acl/authorize", QUESTIONS, secret)
         assert status in (200, 403), answers
@@ -125,10 +127,11 @@ def see_access(site: Site, sight: Sight, secrets: dict[str, str]) -> Sight:
                        for answer in answers if answer["Allow"]}
     carried = {secrets[accessor]: accessor for accessor in objects}
     for kind, route in ("policy", "acl/policies"), ("role", "acl/roles"):
-        objects |= {row["ID"]: kind for row in site.must("GET", route)}
+        for row in site.must("GET", route):
+            objects[row["ID"]], titles[row["ID"]] = kind, f"{kind} {row['Name']}"
     access |= {Grant(name, f"be a {kind}") for name, kind in objects.items()}
     for query in site.must("GET", "query"):
         objects[query["ID"]] = "query"
         if query["Token"] in carried:
             access.add(Grant(query["ID"], "use the token", carried[query["Token"]]))
-    return replace(sight, objects=objects, access=frozenset(access))
+    return replace(sight, objects=objects, titles=titles, access=frozenset(access))
