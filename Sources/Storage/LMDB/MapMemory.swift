@@ -43,21 +43,21 @@ extension Environment {
         return Int(bitPattern: start)..<(Int(bitPattern: start) + (try information().mapBytes))
     }
 
-    /// The start of the map, which LMDB does not expose. It is computed from the page that holds
-    /// the main table's first key, since each page begins with its number. Nil if the table is
-    /// empty.
+    /// The start of the map, which LMDB does not expose. It is computed from the address and the
+    /// number of the main table's root. Nil if the table is empty.
+    ///
+    /// A row's address does not tell where its page begins: the kernel aligns a map to its own
+    /// pages, and the file may come from a machine with larger ones.
     @unsafe
     private func mapStart() throws(LMDBError) -> UnsafeMutableRawPointer? {
-        let pageBytes = try statistics().pageBytes
         let transaction = try ReadTransaction(file ?? self)
-        var cursor = try transaction.cursor(in: Table(handle: 1))
-        guard try cursor.moveToFirst() else { return nil }
-        return unsafe cursor.key.withUnsafeBytes { key in
-            guard let place = key.baseAddress else { return nil }
-            let offset = Int(bitPattern: place) % pageBytes
-            let page = unsafe place - offset
-            let number = unsafe page.load(as: Int.self)
-            return unsafe UnsafeMutableRawPointer(mutating: page - number * pageBytes)
-        }
+        var position = try unsafe CursorPosition(transaction.handle, Table(handle: 1))
+        guard try position.move(MDB_FIRST) else { return nil }
+        let path = try unsafe CursorPath(of: position.handle)
+        guard path.depth > 0 else { throw .unusableLibrary(.unprotectedSplits) }
+        let start = unsafe path.page(at: 0).mapStart(pageBytes: pageBytes)
+        extendLifetime(position)
+        extendLifetime(transaction)
+        return unsafe start
     }
 }

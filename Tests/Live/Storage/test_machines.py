@@ -50,6 +50,7 @@ def test_a_directory_moves_between_page_sizes(launch, machine, first, second):
     server.kill()
     assert has_values(server.start(), "a", "b")
     assert server.stop() == 0
+    assert "memory cannot be managed" not in server.log()
     roost_log(server, "verify", "--replay")
 
 

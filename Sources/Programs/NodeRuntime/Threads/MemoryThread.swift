@@ -13,8 +13,9 @@ final class MemoryThread: @unchecked Sendable {
     private let residentBytesMax: Int?
     private let logger: Logger
     private let thread = RepeatingThread(named: "roost-memory", wakeup: AutoResetEvent())
-    /// The paging mode that was set last, and the environment in which it was set.
-    private var applied: (environment: Environment, paging: MapPaging)?
+    private var appliedPaging = MapPaging.readAhead
+    /// Where that mode was set. A replaced file frees its disk space only when nobody holds it.
+    private weak var advised: Environment?
     private var nextCheck: Int64 = 0
     /// The memory that the process may use, as it was read last; 0 before the first reading.
     private var memoryBytes = 0
@@ -60,12 +61,10 @@ final class MemoryThread: @unchecked Sendable {
         }
         let fits = MachineMemory.fits(stateBytes, in: memoryBytes)
         let paging: MapPaging = fits ? .readAhead : .singlePages
-        let isSameMap = applied?.environment === environment
-        let old = applied?.paging ?? .readAhead
-        if isSameMap, paging == old { return }
+        if advised === environment, paging == appliedPaging { return }
         try environment.setPaging(paging)
-        applied = (environment, paging)
-        guard paging != old else { return }
+        advised = environment
+        guard exchange(&appliedPaging, with: paging) != paging else { return }
         logger.notice(
             fits
                 ? "the state fits into memory" : "the state outgrows memory: reads go to the disk",

@@ -25,6 +25,9 @@ struct TreePage {
     var freeBytes: Int { field(at: 14) - field(at: 12) }
     private var isLeaf: Bool { field(at: 10) & Self.leafFlag != 0 }
 
+    /// The address of page 0, if this page is in the map.
+    func mapStart(pageBytes: Int) -> UnsafeMutableRawPointer { unsafe start - number * pageBytes }
+
     /// The bytes that a node takes in its page, given the length of its key and what follows it.
     static func nodeBytes(contentBytes: Int) -> Int {
         (nodeHeaderBytes + offsetBytes + contentBytes + 1) & ~1

@@ -1,6 +1,6 @@
 // Makes this machine look like another one.
 //
-//   MACHINE_PAGE_BYTES    the page size that LMDB is told
+//   MACHINE_PAGE_BYTES    the page size that LMDB is told; its maps are then aligned to this machine's pages only
 //   MACHINE_LMDB          the version that LMDB reports, such as 1.0.0
 //   MACHINE_FILE_SYSTEM   the magic number of every file system, as in statfs(2)
 //   MACHINE_SHORT_WRITES  a file; while it exists, LMDB's large writes end early, as on a full disk
@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -89,6 +90,20 @@ long sysconf(int name) {
     const char *bytes = getenv("MACHINE_PAGE_BYTES");
     if (bytes && name == _SC_PAGESIZE && is_lmdb(__builtin_return_address(0))) return atol(bytes);
     return ((long (*)(int))dlsym(RTLD_NEXT, "sysconf"))(name);
+}
+
+// The kernel may choose such an address by itself, with a gap behind the map.
+void *mmap(void *address, size_t count, int access, int flags, int file, off_t at) {
+    enum { page = 4096, largest_page = 65536, margin = 2 * largest_page };
+    int is_moved = !address && file >= 0 && getenv("MACHINE_PAGE_BYTES") && is_lmdb(__builtin_return_address(0));
+    if (!is_moved) return mmap64(address, count, access, flags, file, at);
+    char *space = mmap64(NULL, count + margin, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (space == MAP_FAILED) return MAP_FAILED;
+    size_t before = (page - (size_t)space) % largest_page, used = (count + page - 1) / page * page;
+    void *map = mmap64(space + before, count, access, flags | MAP_FIXED, file, at);
+    if (before) munmap(space, before);
+    munmap(space + before + used, margin - before);
+    return map;
 }
 
 int statfs(const char *path, struct statfs *found) {
