@@ -20,7 +20,7 @@ AWAY = {"topologyKey": "row", "labelSelector": {"matchLabels": {"app": "kafka"}}
 RACKS = {"topologyKey": "rack", "maxSkew": 2, "whenUnsatisfiable": "DoNotSchedule"}
 EVERY_VALUE = {
     "image": "registry.example.com/roost:1", "imagePullSecrets": [{"name": "registry"}], "replicas": 5,
-    "production": True, "tlsSecrets": True, "peerKeySecret": "123",
+    "production": True, "tlsSecrets": True, "peerKeySecret": "123", "offsiteSecret": "456",
     "storageSize": "1Ti", "storageClassName": "fast", "onePodPerMachine": False,
     "safeStopSeconds": 7, "args": ['--log-level=a: "b"'], "env": [{"name": "ROOST_DATACENTER", "value": "1"}],
     "volumes": [{"name": "tls", "secret": {"secretName": "tls"}}],
@@ -66,6 +66,17 @@ def test_each_pod_takes_its_certificate_from_a_tls_secret(helm):
     flags = dict(word.replace("$(POD_NAME)", "zk-1").split("=", 1) for word in spec["containers"][0]["args"])
     assert [files[flags[f"--tls-{name}"]] for name in ("cert", "key", "ca", "peer-ca")] == [
         ("zk-1-tls", "tls.crt"), ("zk-1-tls", "tls.key"), ("zk-1", "program-ca.pem"), ("zk-1", "roost-ca.pem")]
+
+
+@pytest.mark.parametrize("production", [False, True])
+def test_the_container_that_copies_backups_is_confined_and_cannot_make_its_pod_unready(helm, production):
+    server, copier = pod(helm, production=production, offsiteSecret="456")["containers"]
+    assert server["args"].count("--backup-directory=/var/lib/roost/backups") == 1
+    assert (copier["image"], copier["securityContext"]) == (server["image"], server["securityContext"])
+    assert copier["volumeMounts"] == server["volumeMounts"][:1]
+    assert copier["envFrom"] == [{"secretRef": {"name": "456", "optional": True}}] and "envFrom" not in server
+    assert not copier.keys() & {"readinessProbe", "startupProbe"}
+    assert copier["livenessProbe"]["failureThreshold"] == 2**31 - 1
 
 
 def test_pods_prefer_different_zones_unless_told_otherwise(helm):

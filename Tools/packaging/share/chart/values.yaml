@@ -19,6 +19,10 @@ production: false
 # See secure/OwnCA.md.
 tlsSecrets: false
 
+# A Secret with restic's variables. With it, each pod makes backups and copies them, encrypted, to S3.
+# See operate/Offsite.md.
+offsiteSecret: ""
+
 # Kubernetes does not let these two change after the installation.
 storageSize: 10Gi
 storageClassName: ""

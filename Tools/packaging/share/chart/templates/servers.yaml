@@ -59,9 +59,11 @@ spec:
             {{- end }}
             - --tls-cert=/run/production/$(POD_NAME)/server.pem
             - --tls-key=/run/production/$(POD_NAME)/server-key.pem
-            - --backup-directory=/var/lib/roost/backups
             {{- else }}
             - --peer-key-file=/run/peer-key/peer.key
+            {{- end }}
+            {{- if or $production .Values.offsiteSecret }}
+            - --backup-directory=/var/lib/roost/backups
             {{- end }}
             - --data-dir=/var/lib/roost/data    # the volume's top is root's, and often readable by all
             {{- range .Values.args }}
@@ -143,6 +145,9 @@ spec:
           {{- else if $drain }}
           lifecycle: {preStop: {exec: {command: [sleep, "{{ $drain }}"]}}}
           {{- end }}
+        {{- if .Values.offsiteSecret }}
+        {{- include "roost.offsite" . | nindent 8 }}
+        {{- end }}
       volumes:
         {{- if $production }}
         # A StatefulSet cannot give each pod a Secret of its own, so each gets all, in folders.
