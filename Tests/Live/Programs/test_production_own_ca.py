@@ -76,7 +76,7 @@ def test_the_folder_manages_only_settings_and_tokens(tmp_path):
             assert not site.admits(store)
         nameless = programs.openssl("", 1, "extendedKeyUsage=clientAuth\nsubjectAltName=critical,DNS:billing.svc\n")
         assert site.admits(store := joined(nameless))
-        site.production("remove", "programs/billing.svc")
+        site.production("remove", "programs/Billing.svc")
         assert not site.admits(store)
         site.production("remove", "programs/../servers/n1")
         assert (site.folder / "servers/n1/roost.json").exists()

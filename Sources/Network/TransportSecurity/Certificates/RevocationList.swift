@@ -6,7 +6,7 @@ import OpenSSL
 package struct RevocationList: Equatable, Sendable {
     /// The issuers for each serial number. An empty name stands for every issuer.
     private var issuers: [String: Set<String>] = [:]
-    /// By holder.
+    /// By holder, in lower case.
     private var retirements: [String: Set<Retirement>] = [:]
 
     package init() {}
@@ -20,7 +20,7 @@ package struct RevocationList: Equatable, Sendable {
     }
 
     package mutating func insert(_ retirement: Retirement) {
-        retirements[retirement.holder, default: []].insert(retirement)
+        retirements[retirement.holder.lowercased(), default: []].insert(retirement)
     }
 
     mutating func formUnion(_ other: RevocationList) {
@@ -36,7 +36,11 @@ package struct RevocationList: Equatable, Sendable {
         let (serial, issuer) = (certificate.serial, certificate.issuer)
         return contains(serial: serial, issuer: issuer)
             || certificate.holders.contains { holder in
-                retirements[holder]?.contains { $0.ends(serial: serial, issuer: issuer) } ?? false
+                // The case of a DNS name does not matter, but that of a common name does.
+                let isHost = certificate.names.contains { "programs/\($0)" == holder }
+                return retirements[holder.lowercased(), default: []].contains {
+                    (isHost || $0.holder == holder) && $0.ends(serial: serial, issuer: issuer)
+                }
             }
     }
 
