@@ -3,9 +3,12 @@ public import Clocks
 /// Decides how much time counts towards a client's timeout: only that in which it could be heard.
 ///
 /// Time is *excused* while the clock's owner, or a thread that it watches, is late with its work by
-/// more than `graceMilliseconds`, and for `recoveryMilliseconds` afterwards. A timeout gets at most
-/// `excusedMillisecondsMax`, so it ends even at a node that is always busy. Only a longer gap in
-/// the clock itself is excused in full: the process or its machine was suspended.
+/// more than `graceMilliseconds`. The time after that is excused too, but each timeout gets only
+/// `recoveryMilliseconds` of it in all, so the running time between repeated pauses counts.
+///
+/// A timeout gets at most `excusedMillisecondsMax`, so it ends even at a node that is always busy.
+/// Only a longer gap in the clock itself is excused in full: the process or its machine was
+/// suspended.
 public struct ListeningClock: Sendable {
     private struct Period {
         let start: MonotonicTime
@@ -25,7 +28,7 @@ public struct ListeningClock: Sendable {
     public static let recoveryMilliseconds: Milliseconds = 1_000
     public static let excusedMillisecondsMax: Milliseconds = 120_000
     /// So many periods add up to more than a timeout can get.
-    private static let periodsMax = 128
+    private static let periodsMax = 256
 
     public init() {}
 
@@ -40,13 +43,12 @@ public struct ListeningClock: Sendable {
         let last = now ?? time
         now = max(last, time)
         guard time - last - interval >= Self.graceMilliseconds else { return }
-        if time - last > Self.excusedMillisecondsMax { add(last, time, isSuspension: true) }
-        excuse(since: last)
+        add(last, time, isSuspension: time - last > Self.excusedMillisecondsMax)
     }
 
-    /// Excuses the time from `start` until the last `advance`, and the recovery after it.
+    /// Excuses the time from `start` until the last `advance`.
     public mutating func excuse(since start: MonotonicTime) {
-        if let now { add(start, now + Self.recoveryMilliseconds, isSuspension: false) }
+        if let now { add(start, now, isSuspension: false) }
     }
 
     private mutating func add(_ start: MonotonicTime, _ end: MonotonicTime, isSuspension: Bool) {
@@ -72,11 +74,17 @@ public struct ListeningClock: Sendable {
     ) -> Milliseconds {
         var busy = more
         var suspended: Milliseconds = 0
+        var recovery: Milliseconds = 0
+        var nextStart = end
         for period in periods.reversed() {
-            if period.end <= start { break }
+            let recovered = period.end + Self.recoveryMilliseconds
+            if recovered <= start { break }
+            recovery += max(0, min(recovered, nextStart) - max(period.end, start))
+            nextStart = min(nextStart, period.start)
             let length = max(0, min(period.end, end) - max(period.start, start))
             if period.isSuspension { suspended += length } else { busy += length }
         }
+        busy += min(recovery, Self.recoveryMilliseconds)
         return min(busy, Self.excusedMillisecondsMax) + suspended
     }
 

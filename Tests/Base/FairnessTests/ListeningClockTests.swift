@@ -23,6 +23,24 @@ import TimeLiterals
         #expect(end(at: stride(from: 0, to: 900_000, by: 2_000)) == 124_000)
     }
 
+    /// The recovery after each pause once lasted until the next, and no timeout ended.
+    @Test(arguments: [(700, 800), (600, 300), (5_000, 900), (700, 1_100)] as [(Int64, Int64)])
+    func `the running time between pauses counts, but for one recovery`(pause: Int64, run: Int64)
+        throws
+    {
+        let times = (0..<100).flatMap { round in
+            stride(from: Int64(0), through: run, by: 100).map { Int64(round) * (pause + run) + $0 }
+        }
+        let time = try #require(end(at: times))
+        #expect(time - time / (pause + run) * pause == 5_000)
+    }
+
+    @Test func `a client that was in time has a second after each pause`() {
+        let before = Array(stride(from: Int64(0), through: 2_000, by: 100))
+        let between = Array(stride(from: Int64(12_000), through: 13_900, by: 100))
+        #expect(end(at: before + between + stride(from: 30_000, to: 40_000, by: 100)) == 31_100)
+    }
+
     @Test func `only the time after a renewal extends its timeout`() {
         var clock = ListeningClock()
         clock.advance(to: 10_000, every: 100)

@@ -56,7 +56,8 @@ import TimeLiterals
 
         mutating func end(whileBusy servers: NodeID..., isOlder: Bool = false) -> Int64? {
             end { tasks, now in
-                for id in servers { tasks.excuses.excuse(id, since: now, hasUnclaimed: isOlder) }
+                let since = now - Milliseconds(100)
+                for id in servers { tasks.excuses.excuse(id, since: since, hasUnclaimed: isOlder) }
             }
         }
     }

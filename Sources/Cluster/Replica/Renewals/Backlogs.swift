@@ -61,8 +61,8 @@ extension Consensus {
         if let ownSince {
             tasks.excuses.excuse(node.id, since: ownSince, hasUnclaimed: isOnlyMember)
         }
-        // A follower notices its backlog up to twice the grace after it has begun.
-        let noticed = monotonic - ListeningClock.graceMilliseconds * 2
+        // More than the grace would also excuse the running time between a follower's pauses.
+        let noticed = monotonic - ListeningClock.graceMilliseconds
         for peer in healthExchange.busyPeers {
             tasks.excuses.excuse(peer, since: noticed, hasUnclaimed: !knowsLeaseNews(peer))
         }
