@@ -1,3 +1,4 @@
+import Bytes
 package import Clocks
 package import HistoryStore
 import LMDB
@@ -33,6 +34,11 @@ package struct OpenedStore {
             (self.node, self.log, self.snapshots) = (node, log, snapshots)
             (self.statePath, self.settings) = (statePath, settings)
         }
+
+        /// Whether the other members can elect a leader.
+        fileprivate var hasPeers: Bool {
+            log.memberships.last?.membership.isQuorum { $0 != node } ?? false
+        }
     }
 
     package let state: StateDirectory
@@ -63,7 +69,12 @@ package struct OpenedStore {
             var opened = try OpenedStore(state, sources)
             opened.wasCorrupt = wasCorrupt
             switch try opened.dueRepair() {
-            case .keep: return opened
+            case .keep:
+                guard let lost = try opened.lostSnapshot() else { return opened }
+                let reason = "snapshot \(lost.name) of the leader is damaged or missing"
+                sources.settings.reportRepair(.snapshot, reason)
+                try StateDirectory.setAside(sources.statePath)
+                state = try openState(sources)
             case .beginBehind(let newest):
                 try sources.log.beginBehind(newest)
                 return opened
@@ -106,12 +117,11 @@ package struct OpenedStore {
     }
 
     private static func openState(_ sources: Sources) throws(StoreError) -> StateDirectory {
-        let membership = sources.log.memberships.last?.membership
         let rebuild = RebuildSources(
             snapshots: sources.snapshots,
             log: sources.log,
             beginning: sources.log.beginning,
-            hasPeers: membership?.isQuorum { $0 != sources.node } ?? false
+            hasPeers: sources.hasPeers
         )
         return try .open(sources.statePath, sources: rebuild, settings: sources.settings)
     }
@@ -154,9 +164,19 @@ package struct OpenedStore {
             try sources.log.storedTerm(at: index)
         } newest: { () throws(StoreError) in
             do throws(SnapshotError) { return try sources.snapshots.newestVerified() } catch {
+                if case .noneVerifies = error, try lostSnapshot() != nil { return nil }
                 throw StoreError(error)
             }
         }
+    }
+
+    /// The snapshot behind which the log begins, if the state lacks it and a leader can send
+    /// another. Call it when that snapshot cannot be installed.
+    private func lostSnapshot() throws(StoreError) -> SnapshotManifest? {
+        guard !state.origin.awaitsLeader, sources.hasPeers,
+            applied.index.next < (try sources.log.ends().first)
+        else { return nil }
+        return sources.log.manifests.last { $0.index > applied.index }
     }
 
     /// Checks that the log continues the state. Only then are the copies deleted that lack a
@@ -211,5 +231,22 @@ package struct OpenedStore {
         if wasCorrupt { history.distrust() }
         if divergence == nil { history.upkeep.trust() }
         return history
+    }
+}
+
+extension DamagedLog {
+    /// Verifies the state, and plans a log that begins behind it.
+    package func repair(behindStateIn path: String, settings: StateSettings) throws(StoreError)
+        -> LogRepair
+    {
+        guard let row = try StateDirectory.verifiedSummary(in: path, settings: settings) else {
+            return try repair(behind: nil)
+        }
+        let summary: StateSummary
+        do { summary = try StateSummary(decoding: row.rawSpan) } catch {
+            throw .database("\(path): \(error)")
+        }
+        let index = LogIndex(summary.appliedIndex)
+        return try repair(behind: LogPosition(term: Term(summary.appliedTerm), index: index))
     }
 }

@@ -91,6 +91,8 @@ package final class RunningStore: Sendable {
         case .logNeeded(let index): logMetadata.record(transferIndex: index)
         case .snapshotWanted: drive { driver, _ in driver.requestSnapshot() }
         case .snapshotIgnored(let manifest): drive { driver, _ in driver.ignored(manifest) }
+        case .snapshotRefused: drive { driver, _ in driver.snapshotRefused() }
+        case .logDamaged(let reason): drive { driver, _ in driver.logDamaged(reason: reason) }
         case .clusterChanged: drive { driver, _ in driver.clusterChanged() }
         case .installOrdered(let recorded):
             logMetadata.restart(behind: recorded)

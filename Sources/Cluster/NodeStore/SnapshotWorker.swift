@@ -19,6 +19,8 @@ package final class SnapshotWorker {
     private var keptFreeBytes = 0
     /// The size of the state when the copy began.
     private var expectedBytes = 0
+    private var logScan: LogScan?
+    private var snapshotScan: SnapshotScan?
 
     package init(store: RunningStore, volume: any SnapshotVolume, sharedStatus: SharedStatus) {
         (self.store, self.volume, self.sharedStatus) = (store, volume, sharedStatus)
@@ -77,6 +79,19 @@ package final class SnapshotWorker {
     {
         switch job {
         case .lookFor(let manifest): if try !snapshots.has(manifest) { return .missing }
+        case .checkLog(let bytes, let begins): return try checkLog(bytes: bytes, begins: begins)
+        case .check(let manifest, let bytes, let begins):
+            if begins { snapshotScan = SnapshotScan(of: manifest) }
+            switch try snapshotScan?.advance(bytesMax: bytes, in: snapshots) {
+            case .underWay: break
+            case .intact, nil: return .complete
+            case .missing: return .missing
+            case .damaged(let reason): return .damaged(reason: reason)
+            }
+        case .setAside(let manifest, _): try snapshots.setAside(manifest)
+        case .keepLog:
+            let stateBytes = store.surroundings.stateBytes(store.currentState.environment)
+            try volume.keepDamagedLog(leaving: keptFreeBytes + 2 * min(stateBytes, .max / 8))
         case .prune(let recorded): try prune(recorded: recorded)
         case .beginCopy(let stateBytes): try beginCopy(stateBytes: stateBytes)
         case .copy(let bytes): if try continueCopy(bytesMax: bytes) { return .complete }
@@ -95,6 +110,22 @@ package final class SnapshotWorker {
                 try snapshots.remove(manifest)
             }
             do { try FileSystem.remove(store.damagedPath) } catch { throw .disk(error) }
+        }
+        return .done
+    }
+
+    private func checkLog(bytes: Int, begins: Bool) throws(SnapshotError) -> SnapshotOutcome {
+        let log = store.logMetadata.committed
+        if begins { logScan = LogScan(of: log) }
+        let progress: LogScan.Progress?
+        do { progress = try logScan?.advance(bytesMax: bytes, in: log) } catch {
+            throw .unchecked(reason: "\(error)")
+        }
+        switch progress {
+        case .underWay: break
+        case .complete, nil: return .complete
+        case .damaged(let segment, let reason):
+            store.replica.post(.logDamaged(segment: segment, reason: reason))
         }
         return .done
     }
@@ -172,6 +203,10 @@ package final class SnapshotWorker {
         var facts: RoomFacts
         do throws(SnapshotError) {
             facts = try roomFacts(stateBytes: stateBytes, recorded: recorded)
+            // Until a leader is elected, a damaged log may have the last copy of some entries.
+            if facts.isShort, sharedStatus.current.knowsLeader, try volume.dropDamagedFiles() {
+                facts = try roomFacts(stateBytes: stateBytes, recorded: recorded)
+            }
             // The log may have recorded later snapshots behind the one that waits.
             if let blocked = store.drive({ driver, _ in driver.blockedInstall }) {
                 facts.blockedInstallBytes = try volume.measure(recorded: [blocked]).newestBytes

@@ -18,8 +18,12 @@ package enum StorageLimits {
     static let firstScanBytesPerSecond = 32 << 20
     static let snapshotScanBytesPerSecond = 200 << 20
     static let scanStepBytes = 256 << 10
-    /// The pause between two passes of the scan.
+    /// The pause between two passes of the scan, and of the checks of log and snapshots.
     static let scanPauseMilliseconds: Milliseconds = 10_000
+    /// The bytes of a step that checks the log or a snapshot, and the time until the next: usually
+    /// one each time that an idle server wakes, and more for a snapshot that a follower refused.
+    static let checkStep: (bytes: Int, pause: Milliseconds) = (128 << 10, 900)
+    static let hurriedCheckStep: (bytes: Int, pause: Milliseconds) = (2 << 20, 10)
     /// How often the state is checked for free pages, the pause after a failed rewrite, and the
     /// pause between two steps of a rewrite.
     static let shrinkCheckMilliseconds: Milliseconds = 1_000

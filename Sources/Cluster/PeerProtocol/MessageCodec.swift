@@ -18,7 +18,8 @@ import Raft
 ///     10 read response     | read id | 0, or 1 and index |
 ///     11 stale term        | |
 ///     12 report            | committed term, index | last term, index | acknowledged index
-///                          | flags 1: bit 0 has space, bit 1 may lead | longest entry |
+///                          | flags 1: bit 0 has space, bit 1 may lead, bit 2 is steady
+///                          | longest entry |
 ///     entry: | kind 1 | term | payload: length varint, bytes |, indices go on from the previous
 ///
 /// Numbers without a width are varints. Raft's message for a received snapshot is not sent; the
@@ -90,7 +91,10 @@ enum MessageCodec {
             writer.varint(position.index.rawValue)
         }
         writer.varint(report.acknowledged.rawValue)
-        writer.integer(UInt8((report.fitness.hasSpace ? 1 : 0) | (report.fitness.mayLead ? 2 : 0)))
+        var flags: UInt8 = report.fitness.hasSpace ? 1 : 0
+        if report.fitness.mayLead { flags |= 2 }
+        if report.fitness.isSteady { flags |= 4 }
+        writer.integer(flags)
         writer.varint(UInt64(clamping: report.fitness.entryBytesMax))
     }
 
@@ -167,7 +171,8 @@ enum MessageCodec {
             fitness: Fitness(
                 hasSpace: flags & 1 != 0,
                 mayLead: flags & 2 != 0,
-                entryBytesMax: entryBytesMax
+                entryBytesMax: entryBytesMax,
+                isSteady: flags & 4 != 0
             )
         )
     }

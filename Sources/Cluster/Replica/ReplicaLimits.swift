@@ -138,8 +138,16 @@ package struct ReplicaLimits: Sendable {
     }
     /// How long a voter must have had space before a leader without it hands over.
     static let steadySpaceMilliseconds: Milliseconds = 1_000
-    /// The pause before a failed transfer for space is retried, since transfers block even deletes.
+    /// The time before a leader tries again to hand over, since transfers block even deletes.
     static let transferRetryMilliseconds: Milliseconds = 5_000
+    /// A tick that is this late shows a pause, which is remembered for so long.
+    static let pauseMillisecondsMin: Milliseconds = 250
+    static let pauseMemoryMilliseconds: Milliseconds = 20_000
+    /// A leader hands over when it remembers so many pauses, of so much time in all.
+    static let limpingPausesMin = 3
+    static let limpingMilliseconds: Milliseconds = 3_000
+    /// How long no other leader hands over to that one for its own pauses.
+    static let unsteadyMilliseconds: Milliseconds = 600_000
 
     /// The interval between the writes that test whether a congested link is free again.
     static let congestionProbeMilliseconds: Milliseconds = 2_000

@@ -2,6 +2,7 @@ import CoreMetrics
 
 /// Metrics of rare events, by swift-metrics.
 package struct EventMetrics: Sendable {
+    private let registry: MetricsRegistry
     private let taken: Counter
     private let failed: Counter
     private let takeTime: Timer
@@ -22,6 +23,7 @@ package struct EventMetrics: Sendable {
     package static let tlsConnectionsName = "roost.tls.connections_total"
     package static let certificateEndName = "roost.tls.certificate_not_after_seconds"
     package static let failedSnapshotsName = "roost.snapshot.failed_total"
+    private static let repairsName = "roost.disk.recent_repairs"
     package static let takeTimeName = "roost.snapshot.take_seconds"
     package static let installTimeName = "roost.snapshot.install_seconds"
 
@@ -41,6 +43,8 @@ package struct EventMetrics: Sendable {
                 factory: registry
             )
         }
+        self.registry = registry
+        registry.describe(Self.repairsName, "Repairs of damaged files in the last day.")
         taken = counter("roost.snapshot.taken_total", "Snapshots created.")
         failed = counter(Self.failedSnapshotsName, "Failed snapshots.")
         takeTime = timer(Self.takeTimeName, "Time to create a snapshot.")
@@ -78,6 +82,11 @@ package struct EventMetrics: Sendable {
     }
 
     package func snapshotFailed() { failed.increment() }
+
+    package func repaired(_ file: String, in directory: String, count: Int) {
+        let labels = [("file", file), ("directory", directory)]
+        Gauge(label: Self.repairsName, dimensions: labels, factory: registry).record(count)
+    }
 
     package func slowOperation() { slow.increment() }
 

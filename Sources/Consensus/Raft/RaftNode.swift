@@ -59,6 +59,8 @@ package struct RaftNode: ~Copyable {
     package var hasSpace = true
     /// The longest payload that the log could store now; reported to the leader.
     package var entryBytesMax = Int.max
+    /// Whether this node runs without pauses; reported to the leader.
+    package var isSteady = false
 
     var reports = ReportQueue()
     /// Whether any leader has been heard since this node started.

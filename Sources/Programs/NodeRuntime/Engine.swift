@@ -45,6 +45,7 @@ package final class Engine: Sendable {
     package let currentState: CurrentState
     package let revocations: RevocationRelay
     private let inbox: Mailbox<ReplicaInput>
+    private let repairs: RepairReports
     private let logger: Logger
 
     package init(parts: EngineParts) throws {
@@ -54,6 +55,7 @@ package final class Engine: Sendable {
         nodeUUID = storage.nodeUUID
         directory = storage.directory
         tables = storage.tables
+        repairs = storage.repairs
         loops = parts.loops
         inbox = parts.replicaInbox
         currentState = parts.store.currentState
@@ -111,6 +113,9 @@ package final class Engine: Sendable {
 
     /// Why the last attempt to take a snapshot has failed; nil if it has not.
     package var snapshotFailure: String? { store.snapshotFailure?.description }
+
+    /// The directory of each file that was repaired in the last day, oldest first.
+    package var repairedPaths: [String] { repairs.recent.map(repairs.path(of:)) }
 
     /// The disk space that this node would give up for a restore.
     package var spareBytes: Int { store.spareBytes }

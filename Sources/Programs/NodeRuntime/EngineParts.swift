@@ -64,13 +64,14 @@ package struct EngineParts {
         history = try storage.openHistory(retention) { [historyWakeup] in historyWakeup.signal() }
         historyInbox = Mailbox { [historyWakeup] in historyWakeup.signal() }
         let room = try storage.state.measureRoom()
+        let reports = storage.reports(counters: counters, logger: logger, failure: fatalExit)
         store = RunningStore(
             storage.opened,
             room: room,
             snapshotLogBytesMin: settings.snapshotLogBytesMin,
             history: history,
             replica: replicaInbox,
-            surroundings: storageWakeups.surroundings(counters: counters, logger: logger)
+            surroundings: storageWakeups.surroundings(reports)
         )
         cluster = Cluster(
             settings: clusterSettings,
@@ -158,6 +159,9 @@ package struct EngineParts {
                 slots: storage.log.slots,
                 spare: storage.spare,
                 currentState: store.currentState,
+                publishRepairs: { [repairs = storage.repairs, metrics = counters.rare] in
+                    repairs.publish(to: metrics)
+                },
                 wakeup: storageWakeups.snapshots,
                 lull: lull,
                 logger: logger,
@@ -251,14 +255,17 @@ package struct EngineParts {
     private func forgotten() throws(ReplicaError) -> LogPosition? {
         let contents: ForgottenMarker.Contents
         do { contents = try forgottenMarker.read() } catch { throw .log(error) }
-        if contents == .unreadable {
-            logger.warning(
-                "ignored an unreadable file; delete it when this node has caught up",
-                metadata: ["path": "\(forgottenMarker.path)"]
-            )
-        }
-        guard case .position(let position) = contents else { return nil }
-        return position
+        if case .position(let position) = contents { return position }
+        guard contents == .unreadable else { return nil }
+        let log = storage.log
+        let hasPeers = log.memberships.last?.membership.isQuorum { $0 != log.identity.node } == true
+        logger.warning(
+            hasPeers
+                ? "a file is unreadable, so this node waits until the others have elected a leader"
+                : "ignored an unreadable file; delete it when this node has caught up",
+            metadata: ["path": "\(forgottenMarker.path)"]
+        )
+        return hasPeers ? LogPosition(term: log.hardState.term.next, index: .zero) : nil
     }
 
     private func consensus() throws -> Consensus {
@@ -282,9 +289,8 @@ private struct StorageWakeups {
     let snapshots = AutoResetEvent()
     let applier = AutoResetEvent()
 
-    func surroundings(counters: NodeCounters, logger: Logger) -> RunningStore.Surroundings {
-        let reports = StorageReports(counters: counters, logger: logger)
-        return RunningStore.Surroundings(
+    func surroundings(_ reports: StorageReports) -> RunningStore.Surroundings {
+        RunningStore.Surroundings(
             now: { .now },
             wake: wake,
             notice: reports.report

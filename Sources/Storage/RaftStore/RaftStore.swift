@@ -20,10 +20,12 @@
 // - `Segments/`: where the log's frames lie, how the end is found after a crash (`LoadedLog`), and
 //   the room for more (`SlotPool`).
 // - `Log/`: `DurableLog`, the log's interface for the replica; `WriteAheadLog` (open, write,
-//   compact); `LogDisk`, all that it asks of a disk; `LogFile` and `LogTable`, the real one.
+//   compact); `LogDisk`, all that it asks of a disk; `LogFile` and `LogTable`, the real one;
+//   `LogScan` looks for damage.
 // - `Legacy/`: logs of format 1 (version 0.5.0), carried over at the first start.
 // - `Recovery/`: what recovery found; what tells a torn write from damage (`SegmentTail`,
-//   `LogEvidence`); LMDB's pages, read without LMDB; `StartRepair` reconciles state and log.
+//   `LogEvidence`); LMDB's pages, read without LMDB; `StartRepair` reconciles state and log;
+//   `DamagedLog` replaces a log that does not open (`DamagedLogTests`).
 // - `Directory/`: the data directory, its lock, the log's markers, space for deletes on a full
 //   disk, and the room that temporary files may take (`GrantedRoom`).
 // - `State/`: `StateDirectory`, the open state; how it is verified (`StateFile`, `StateScan`),

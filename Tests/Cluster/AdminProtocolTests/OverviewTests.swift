@@ -156,6 +156,13 @@ import Testing
         #expect(found == (short ? ["disk-short"] : []))
     }
 
+    @Test func `a repair is a problem, which reaches the other members`() {
+        #expect(kinds { $0.report?.repairedPaths = ["/data/wal"] } == ["files-damaged"])
+        var report = OwnReport()
+        report.repairedPaths = ["/data/wal", "/data/wal"]
+        #expect(OwnReport(json: report.json)?.repairedPaths == report.repairedPaths)
+    }
+
     @Test func `failing snapshots are a problem, which reaches the other members`() {
         #expect(kinds { $0.report?.snapshotFailure = "read-only" } == ["snapshots-failing"])
         var report = OwnReport()

@@ -49,6 +49,18 @@ import Testing
         #expect(try disk.open().applied.index == LogIndex(5))
     }
 
+    @Test func `a leader's snapshot that is damaged before its installation is awaited again`()
+        throws
+    {
+        let member = try NodeDisk(voters: [NodeID(1), NodeID(2), NodeID(3)])
+        _ = try StoredNode(on: member)
+        var manifest = try member.receiveSnapshot()
+        try Data([1]).write(to: URL(filePath: member.snapshots.path(of: manifest)))
+        manifest.membership.membership = Membership(voters: [NodeID(1), NodeID(2), NodeID(3)])
+        try member.log.beginBehind(manifest)
+        #expect(try member.open().state.origin.awaitsLeader)
+    }
+
     @Test func `a snapshot that has reached only the state restarts the log`() throws {
         try crash { try $0.apply(.install(disk.receiveSnapshot())) }
         try disk.open().confirmContinuity()
@@ -97,7 +109,7 @@ import Testing
         }
     }
 
-    @Test func `a lost snapshot is replaced after the next entry`() throws {
+    @Test func `a lost snapshot is replaced without a further entry`() throws {
         try crash { node in
             let manifest = try #require(node.takeSnapshot())
             try disk.log.record(manifest, keeping: 2)
@@ -105,9 +117,6 @@ import Testing
         }
         let node = try StoredNode(on: disk)
         node.run()
-        #expect(node.announced() == nil)
-        try node.write()
-        node.run()
-        #expect(node.announced()?.index == LogIndex(2))
+        #expect(node.announced()?.index == LogIndex(1))
     }
 }

@@ -44,8 +44,14 @@ private final class FaultyDisk: LogDisk {
         try file.store(records, replacing: old)
     }
 
-    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64) throws(StoreError) {
-        try file.mark(state, lastWrite: lastWrite)
+    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary)
+        throws(StoreError)
+    {
+        try file.mark(state, lastWrite: lastWrite, summary: summary)
+    }
+
+    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) throws(StoreError) {
+        try file.updateMarker(lastWrite: lastWrite, summary: summary, isFlushed: isFlushed)
     }
 }
 

@@ -130,13 +130,16 @@ import Testing
         let last = try crash(lastBytes: 2_000)
         try fill(last.lowerBound..<DiskUnits.sectorEnd(of: last.lowerBound), with: 0)
         let second = sector(behind: last.lowerBound)
-        var old: [UInt8] = []
+        var (old, marker): ([UInt8], [UInt8]?) = ([], nil)
         do {
             let log = try open()
+            marker = try FileSystem.contents("\(path)/trust")
             old = try File("\(path)/data.mdb", .readOnly).read(at: second.lowerBound, count: 512)
             try log.write(write(entries(2...2, term: 2, bytes: 2_000), term: 2))
         }
         try File("\(path)/data.mdb", .readWrite).write(old.rawSpan, at: second.lowerBound)
+        // The marker gets a new term only after its write is durable.
+        try FileSystem.replace("\(path)/trust", with: #require(marker), in: path)
         #expect(try open().lastIndex() == LogIndex(1))
     }
 

@@ -58,6 +58,13 @@ struct RecoveryPreview {
                     + "node had applied up to \(applied.rawValue)"
             )
         }
+        if try ForgottenMarker(directory: directory.path).read() != .absent {
+            warnings.append(
+                "acknowledged entries are lost: the log ends at \(last.rawValue), and this node "
+                    + "was still waiting for later ones that it once had; use another survivor "
+                    + "if possible"
+            )
+        }
         if let received {
             warnings.append(
                 "using \(received.text) from a leader: the log ends before it, at "

@@ -189,8 +189,8 @@ struct DirectoryCheck {
         report.append(("snapshots", "\(found.count), \(whole) intact"))
     }
 
-    /// Reports recorded snapshots without a file. Checks twice, since a running server may have
-    /// replaced one meanwhile.
+    /// Reports a newest recorded snapshot without a file; no repair needs an older one. Checks
+    /// twice, since a running server may have replaced one meanwhile.
     private mutating func checkRecorded(_ found: [InspectedSnapshot]) throws {
         let contents: LogContents
         do throws(StoreError) { contents = try directory.log.contents() } catch {
@@ -199,7 +199,7 @@ struct DirectoryCheck {
             return
         }
         let present = found + (try directory.snapshots())
-        for manifest in contents.manifests
+        for manifest in contents.manifests.suffix(1)
         where !present.contains(where: { $0.isRecorded(as: manifest) }) {
             record(
                 .snapshotDamage,

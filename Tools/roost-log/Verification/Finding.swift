@@ -31,7 +31,8 @@ struct Finding {
         var meaning: String {
             switch self {
             case .logDamage:
-                "acknowledged entries may be damaged; do not start the node; \(Self.replacement)"
+                "acknowledged entries may be damaged; the node repairs its log if it can; if it "
+                    + "does not start, \(Self.replacement)"
             case .stateMismatch:
                 "state is damaged or does not match the log; stop the node and move the state "
                     + "folder away, and its start rebuilds the state from snapshot and log"

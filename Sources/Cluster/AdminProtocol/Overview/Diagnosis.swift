@@ -152,6 +152,10 @@ struct Diagnosis {
         )
     }
 
+    private static let repairAdvice =
+        " Servers that have lost entries to damage elect only one that still has them. If none "
+        + "does, this lasts; see \"Files are damaged\" in operate/Recovery.md."
+
     private var leadership: Finding? {
         if cluster.hasLeadersView { return nil }
         // The leader cannot be asked then, but writes still use the connections that are open.
@@ -183,6 +187,7 @@ struct Diagnosis {
             ? "check"
             : "start \(silent): servers that have left, as by consul leave, are counted here but "
                 + "have no vote until a leader takes them back. Also check"
+        let isAnyRepairing = voters.contains { $0.report?.repairedPaths.isEmpty == false }
         let usualAdvice =
             count >= needed
             ? "An election takes a few seconds. If it lasts, \(remedy) that the servers reach "
@@ -195,7 +200,8 @@ struct Diagnosis {
             .critical,
             text: "\(lack), so writes fail. Voters that respond: \(count) of \(voters.count); "
                 + "needed: \(needed).",
-            advice: voters.contains(where: failsHandshakes) ? Absence.handshakeAdvice : usualAdvice
+            advice: voters.contains(where: failsHandshakes)
+                ? Absence.handshakeAdvice : usualAdvice + (isAnyRepairing ? Self.repairAdvice : "")
         )
     }
 

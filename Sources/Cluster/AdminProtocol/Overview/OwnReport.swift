@@ -44,6 +44,8 @@ package struct OwnReport: Equatable, Sendable {
     package var failures: [String: String] = [:]
     /// Why the member's last attempt to take a snapshot has failed; empty if it has not.
     package var snapshotFailure = ""
+    /// The directory of each damaged file that it has repaired in the last day.
+    package var repairedPaths: [String] = []
     /// The member's wall clock.
     package var wallMilliseconds: UInt64?
     /// The ACL mode in the member's own settings.
@@ -127,6 +129,9 @@ package struct OwnReport: Equatable, Sendable {
         sealingBytes = whole.number("SealingBytes") ?? 0
         refusedServerCount = whole.number("RefusedServers") ?? 0
         snapshotFailure = whole.text("SnapshotFailure")
+        if case .array(let paths)? = whole.value(of: "Repairs") {
+            for case .string(let path) in paths { repairedPaths.append(path.text) }
+        }
         longWork = whole.text("LongWork")
         if case .array(let names)? = whole.value(of: "ExpiryHolders") {
             for case .string(let name) in names { expiryHolders.append(name.text) }
@@ -185,6 +190,10 @@ package struct OwnReport: Equatable, Sendable {
         if refusedServerCount > 0 { json.member("RefusedServers", refusedServerCount) }
         if let wallMilliseconds { json.member("Clock", wallMilliseconds) }
         if !snapshotFailure.isEmpty { json.member("SnapshotFailure", ByteString(snapshotFailure)) }
+        if !repairedPaths.isEmpty {
+            json.name("Repairs")
+            json.texts(repairedPaths.map { ByteString($0) })
+        }
         if let aclMode { json.member("ACLs", ByteString(aclMode.rawValue)) }
         if let enforced { json.member("Enforced", UInt64(enforced.byte)) }
         if let ownSchemes { json.member("OwnSchemes", UInt64(ownSchemes.rawValue)) }

@@ -170,10 +170,10 @@ package struct BackupReach: Equatable, Sendable {
             .warning,
             member: member,
             text: "The log in the backups of \(member) has a gap. They restore \(reachText).",
-            advice: "If their volume is full, enlarge it or lower --backup-keep. Otherwise enlarge "
-                + "the disk of the data, whose log was dropped before it was copied. This ends "
-                + "when the older snapshots expire; roost snapshot inspect lists what can be "
-                + "restored."
+            advice: "If their volume is full, enlarge it or lower --backup-keep. Otherwise the log "
+                + "was dropped before it was copied, because it was damaged or the disk of the "
+                + "data is too small. This ends when the older snapshots expire; roost snapshot "
+                + "inspect lists what can be restored."
         )
     }
 

@@ -3,7 +3,9 @@ struct SetupDiagnosis {
     let cluster: Overview
 
     var findings: [Finding] {
-        cluster.members.flatMap { [checksums(of: $0), growth(of: $0)].compactMap { $0 } }
+        cluster.members.flatMap {
+            [repairs(of: $0), checksums(of: $0), growth(of: $0)].compactMap { $0 }
+        }
     }
 
     var notices: [Finding] {
@@ -17,6 +19,21 @@ struct SetupDiagnosis {
                 + "see \"Who may download snapshots\" in secure/Authentication.md."
         )
         return [notice]
+    }
+
+    private func repairs(of member: MemberReading) -> Finding? {
+        guard let paths = member.report?.repairedPaths, !paths.isEmpty else { return nil }
+        let places = Set(paths).sorted().joined(separator: " and ")
+        let times = paths.count == 1 ? "once" : "\(paths.count) times"
+        return Finding(
+            "files-damaged",
+            .warning,
+            member: member.name,
+            text: "\(member.name) has found damaged files in \(places), \(times) in the last day. "
+                + "It repairs them by itself.",
+            advice: "Check that disk, and then delete the file \"repairs\" in its data directory; "
+                + "see \"Files are damaged\" in operate/Recovery.md."
+        )
     }
 
     private func checksums(of member: MemberReading) -> Finding? {

@@ -3,7 +3,7 @@ import Platform
 import Raft
 import RaftStore
 
-/// Leads each snapshot through its stages, and has old ones deleted.
+/// Leads each snapshot through its stages, and has old and damaged ones removed.
 ///
 /// A snapshot lets the log be compacted, and a start may rebuild the state from it. So a copy is
 /// published only when the history that it covers is durable, the state's file needs none of its
@@ -33,8 +33,15 @@ struct SnapshotPlan {
     /// The last snapshot of which the replica was told.
     private var announced = LogIndex.zero
     private var hasLookedForNewest = false
-    /// The index of the newest recorded snapshot, while its file is lost and no other is requested.
-    private var lostIndex: LogIndex?
+    /// Its loss is reported at once, since a snapshot that is due may come before the check.
+    private var lostAtStart: SnapshotManifest?
+    /// The index of the snapshot whose file has become the state's, until another is requested.
+    private var movedIndex: LogIndex?
+    private var checks: CheckPlan
+    /// Whether the newest snapshot is to be checked at once.
+    private var isDoubted = false
+    /// The jobs that put damaged files aside.
+    private var keepings: [SnapshotJob] = []
     /// The recorded snapshots when files were last deleted.
     private var pruned: [SnapshotManifest] = []
     /// When to delete files again although the recorded snapshots are the same.
@@ -53,9 +60,14 @@ struct SnapshotPlan {
 
     init(logBytesMin: Int, now: MonotonicTime) {
         scheduler = SnapshotScheduler(logBytesMin: logBytesMin, at: now)
+        checks = CheckPlan(now: now)
     }
 
     mutating func request() { isRequested = true }
+
+    mutating func doubtNewest() { isDoubted = true }
+
+    mutating func keepLog(damage: String) { keepings.append(.keepLog(damage: damage)) }
 
     mutating func cancel() { isCancelled = true }
 
@@ -71,7 +83,7 @@ struct SnapshotPlan {
     mutating func pruneAgain() { nextPruning = .min }
 
     /// The file of this recorded snapshot has become the state's.
-    mutating func moved(_ manifest: SnapshotManifest) { lostIndex = manifest.index }
+    mutating func moved(_ manifest: SnapshotManifest) { movedIndex = manifest.index }
 
     /// - Returns: nil while files are about to be deleted, whose room no measurement shows.
     func progress(recorded: [SnapshotManifest]) -> SnapshotProgress? {
@@ -106,7 +118,7 @@ struct SnapshotPlan {
         var plenty = RoomDecision()
         (plenty.keptFreeBytes, plenty.hasRoomForCopy) = (room.keptFreeBytes, true)
         return stage == .idle && !isRequested && failure == nil && nextPruning == nil
-            && room == plenty
+            && room == plenty && !checks.isHurried
     }
 
     var needsVerification: Bool { stage == .askingForVerification }
@@ -127,6 +139,7 @@ struct SnapshotPlan {
         -> Next<SnapshotJob>
     {
         let pause = Next<SnapshotJob>.wait(until: now + StorageLimits.checkMilliseconds)
+        if !keepings.isEmpty, mayPrune { return .perform(keepings.removeFirst()) }
         if mayPrune, let job = upkeep(facts, now: now) { return .perform(job) }
         switch stage {
         case .idle:
@@ -137,8 +150,9 @@ struct SnapshotPlan {
                 return .perform(.withdraw(manifest))
             }
             let mayBegin = mayCopy && now >= nextStep && !room.delaysCopy
-            let job = mayBegin ? begin(facts, applied: applied, now: now) : nil
-            return job.map(Next.perform) ?? pause
+            if mayBegin, let job = begin(facts, applied: applied, now: now) { return .perform(job) }
+            // An installation removes and moves snapshots, and a new one is not on record at once.
+            return mayCopy && now >= nextStep ? nextCheck(facts, now: now) ?? pause : pause
         case .announcing(let manifest):
             // A copy can equal the snapshot on record, and then shares that snapshot's files.
             let isUnwanted = isCancelled && !facts.recorded.contains(manifest)
@@ -160,6 +174,16 @@ struct SnapshotPlan {
         }
     }
 
+    private mutating func nextCheck(_ facts: SnapshotFacts, now: MonotonicTime) -> Next<
+        SnapshotJob
+    >? {
+        if exchange(&isDoubted, with: false), let newest = facts.recorded.last {
+            checks.hurry(newest, now: now)
+        }
+        if let job = checks.nextJob(recorded: facts.recorded, now: now) { return .perform(job) }
+        return checks.isHurried ? .wait(until: checks.nextStep) : nil
+    }
+
     /// Checks or prunes snapshot files.
     private mutating func upkeep(_ facts: SnapshotFacts, now: MonotonicTime) -> SnapshotJob? {
         // Without its newest snapshot, the state may be the only copy of the data.
@@ -178,9 +202,7 @@ struct SnapshotPlan {
     private mutating func begin(_ facts: SnapshotFacts, applied: LogIndex, now: MonotonicTime)
         -> SnapshotJob?
     {
-        // Replace a lost snapshot only at a later index: the log would not record another copy at
-        // the same index, whose checksum differs.
-        if let lost = lostIndex, applied > lost { (lostIndex, isRequested) = (nil, true) }
+        if let moved = movedIndex, applied > moved { (movedIndex, isRequested) = (nil, true) }
         if exchange(&owesSnapshot, with: false) { isRequested = true }
         if exchange(&isRequested, with: false) { scheduler.request() }
         let newest = facts.recorded.last?.index ?? .zero
@@ -216,8 +238,20 @@ struct SnapshotPlan {
     {
         switch (job, outcome) {
         case (.lookFor(let manifest), .missing):
-            lostIndex = manifest.index
+            (isDoubted, lostAtStart) = (true, manifest)
             return .snapshotLost(manifest)
+        case (.checkLog, .complete), (.check, .complete): checks.endFile(isSound: true, now: now)
+        case (.check(let manifest, _, _), .missing):
+            checks.endFile(isSound: false, now: now)
+            keepings.append(.setAside(manifest, damage: nil))
+        case (.check(let manifest, _, _), .damaged(let reason)):
+            checks.endFile(isSound: false, now: now)
+            keepings.append(.setAside(manifest, damage: reason))
+        case (.setAside(let manifest, let damage), _):
+            let isReplaced = replace(manifest)
+            if let damage { return .repairing(.snapshot, reason: damage) }
+            return isReplaced && manifest != lostAtStart ? .snapshotLost(manifest) : nil
+        case (.keepLog(let damage), _): return .repairing(.log, reason: damage)
         case (.prune, _): hasPruningFailed = false
         case (.copy, .complete): stage = .flushingHistory
         case (.flushHistory, _): stage = .askingForVerification
@@ -235,11 +269,26 @@ struct SnapshotPlan {
         return nil
     }
 
+    /// - Returns: whether a new snapshot is requested, which an older one does not need.
+    private mutating func replace(_ lost: SnapshotManifest) -> Bool {
+        guard lost == pruned.last, movedIndex == nil, !scheduler.isRequested else { return false }
+        isRequested = true
+        return true
+    }
+
     mutating func failed(_ job: SnapshotJob, _ error: SnapshotError, now: MonotonicTime)
         -> StorageNotice?
     {
         switch job {
-        case .lookFor: return .lookingFailed(error)
+        case .lookFor: return .checkingFailed(error)
+        case .checkLog, .check:
+            checks.endFile(isSound: true, now: now)
+            return .checkingFailed(error)
+        case .setAside(let manifest, _):
+            _ = replace(manifest)
+            return .checkingFailed(error)
+        case .keepLog(let damage):
+            return .repairing(.log, reason: "\(damage); failed to keep a copy: \(error)")
         case .dropOutdated: return .pruningFailed(error)
         case .prune:
             nextPruning = now + StorageLimits.pruneRetryMilliseconds

@@ -99,6 +99,16 @@ struct StorageDriver {
         signals.append(.wake(.snapshotWorker))
     }
 
+    mutating func snapshotRefused() {
+        snapshots.doubtNewest()
+        signals.append(.wake(.snapshotWorker))
+    }
+
+    mutating func logDamaged(reason: String) {
+        snapshots.keepLog(damage: reason)
+        signals.append(.wake(.snapshotWorker))
+    }
+
     /// The leader's snapshot needs the disk and the address space that a copy takes.
     mutating func installOrdered() {
         pendingInstallCount += 1

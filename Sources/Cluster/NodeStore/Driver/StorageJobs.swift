@@ -70,6 +70,13 @@ struct FileFacts {
 package enum SnapshotJob: Equatable, Sendable {
     /// Checks that the file of a recorded snapshot exists.
     case lookFor(SnapshotManifest)
+    /// Verifies the next bytes of the log or a snapshot. The replica is told of a damaged log.
+    case checkLog(bytes: Int, begins: Bool)
+    case check(SnapshotManifest, bytes: Int, begins: Bool)
+    /// Removes a snapshot that has this damage, or whose file is missing.
+    case setAside(SnapshotManifest, damage: String?)
+    /// Copies the log, which has this damage, if there is room.
+    case keepLog(damage: String)
     /// Deletes the snapshots that are older than the recorded ones.
     case prune(recorded: [SnapshotManifest])
     /// Makes room for a copy, and fixes the moment that the copy will show.
@@ -96,7 +103,8 @@ package enum SnapshotOutcome: Equatable, Sendable {
     case done
     /// The recorded snapshot's file is missing or incomplete.
     case missing
-    /// The copy has all rows.
+    case damaged(reason: String)
+    /// The copy has all rows, or a check has reached the end of its file.
     case complete
     case sealed(SnapshotManifest)
 }

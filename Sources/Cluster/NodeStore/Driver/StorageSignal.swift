@@ -32,7 +32,10 @@ package enum StorageNotice: Equatable, Sendable {
     /// `isRepeated` says that the attempt before this one failed too.
     case snapshotFailed(SnapshotError, isRepeated: Bool)
     case snapshotLost(SnapshotManifest)
-    case lookingFailed(SnapshotError)
+    /// The log or a snapshot is damaged, and is being replaced.
+    case repairing(RepairedFile, reason: String)
+    /// The log or a snapshot could not be checked, or a damaged one could not be kept.
+    case checkingFailed(SnapshotError)
     case pruningFailed(SnapshotError)
     /// The disk's room could not be measured, or the log's free space could not be returned.
     case keepingRoomFailed(StoreError)

@@ -8,6 +8,11 @@ package protocol SnapshotVolume {
     func measure(recorded: [SnapshotManifest]) throws(SnapshotError) -> SnapshotSpace
     /// Drops the oldest history on this disk, if there is so much.
     func dropHistory(byteCount: Int)
+    /// Copies the log, if so much room is left then.
+    func keepDamagedLog(leaving bytes: Int) throws(SnapshotError)
+    /// Deletes that copy, and the last damaged snapshot.
+    /// - Returns: whether there was any.
+    func dropDamagedFiles() throws(SnapshotError) -> Bool
 }
 
 /// What is on the snapshots' disk, beside log and state.
@@ -78,5 +83,20 @@ package struct MountedVolume: SnapshotVolume {
 
     package func dropHistory(byteCount: Int) {
         store.history.upkeep.freeSpace(byteCount: byteCount, at: store.snapshots.directory)
+    }
+
+    package func keepDamagedLog(leaving bytes: Int) throws(SnapshotError) {
+        do { try DamagedLogCopy(directory: logPath).write(leaving: bytes) } catch {
+            throw .disk(error)
+        }
+    }
+
+    package func dropDamagedFiles() throws(SnapshotError) -> Bool {
+        let paths = DamagedLogCopy(directory: logPath).paths + [store.snapshots.damagedPath]
+        let found = paths.filter(FileSystem.exists)
+        do throws(DiskError) { for path in found { try FileSystem.remove(path) } } catch {
+            throw .disk(error)
+        }
+        return !found.isEmpty
     }
 }

@@ -163,6 +163,7 @@ package struct ReplicaDriver: ~Copyable {
         switch input {
         case .snapshotReceived(let manifest, _, _):
             if !consensus.uses(manifest) { surroundings.tellStorage(.snapshotIgnored(manifest)) }
+        case .snapshotSent(_, succeeded: false): surroundings.tellStorage(.snapshotRefused)
         case .reached, .unreached: publishLevelHolders()
         case .removed(let peer): publishRemoval(by: peer, surroundings)
         case .excluded(let reason):
@@ -262,6 +263,7 @@ package struct ReplicaDriver: ~Copyable {
         case .respond(let peer, let responses): surroundings.peers.send(responses, to: peer)
         case .sendSnapshot(let transfer): surroundings.peers.stream(transfer)
         case .takeSnapshot: surroundings.tellStorage(.snapshotWanted)
+        case .logDamaged(let reason): surroundings.tellStorage(.logDamaged(reason: reason))
         case .expired(let leases): surroundings.leasesExpired(leases)
         case .report(let leader, let report): surroundings.peers.send(report, to: leader)
         case .reply(let member, let reply): surroundings.peers.send(reply, to: member)

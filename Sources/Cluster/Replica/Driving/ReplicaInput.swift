@@ -48,6 +48,8 @@ package enum ReplicaInput: Sendable {
     case dropTransferLog
     /// The log is to make way for a snapshot. The state's file has these entries, and is verified.
     case dropLog(through: LogIndex)
+    /// A `LogScan` has found damage.
+    case logDamaged(segment: UInt64, reason: String)
     /// A snapshot is on the disk and verified.
     indirect case snapshotTaken(SnapshotManifest)
     case stop
@@ -96,6 +98,8 @@ extension Consensus {
         case .dropOlderSnapshot: backlog.dropsOlderSnapshot = true
         case .dropTransferLog: dropTransferLog(&effects)
         case .dropLog(let index): backlog.checkpoint = index
+        case .logDamaged(let segment, let reason):
+            log.noteDamage(inSegment: segment, reason: reason)
         case .snapshotTaken(let manifest): snapshotTaken(manifest)
         case .removed, .excluded, .addressesChanged, .steer, .stop: break
         }

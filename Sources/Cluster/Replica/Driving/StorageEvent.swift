@@ -15,6 +15,10 @@ package enum StorageEvent: Equatable, Sendable {
     case installOrdered(recorded: [SnapshotManifest])
     /// A leader's snapshot has arrived, but the log has its entries, or that leader is deposed.
     case snapshotIgnored(SnapshotManifest)
+    /// A transfer of the newest snapshot has failed, perhaps because its file is damaged.
+    case snapshotRefused
+    /// The log has damage, which the next snapshot replaces.
+    case logDamaged(reason: String)
     /// The state has applied a change of the members, or of the cluster's level.
     case clusterChanged
     /// The state is corrupt. Nil means that the corrupt state has been replaced.

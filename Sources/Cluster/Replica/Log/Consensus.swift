@@ -60,6 +60,8 @@ package struct Consensus: ~Copyable {
     var levelControl: LevelControl
     var lagMonitor = LagMonitor()
     var congestion = CongestionProbe()
+    var pauses = PauseMonitor()
+    var logHealing = LogHealing()
     var renewals = RenewalRelay()
     var spaceControl = SpaceControl()
     var healthExchange: HealthExchange
@@ -159,6 +161,7 @@ package struct Consensus: ~Copyable {
         }
         writes.loseLateStrays(now: now, &effects)
         try tickStorage(&effects)
+        healLog(&effects)
         try retryHeld(&effects)
         expireRequests(&effects)
         try compareStates(&effects)

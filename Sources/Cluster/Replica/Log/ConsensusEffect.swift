@@ -21,6 +21,8 @@ package enum ConsensusEffect: Sendable {
     case sendSnapshot(SnapshotTransfer)
     /// Take a snapshot now, whatever the log's size, then post `snapshotTaken`.
     case takeSnapshot
+    /// Keep a copy of the log, and tell the operator of its repair.
+    case logDamaged(reason: String)
     /// Log that this leader expires these leases.
     case expired([Lease])
     /// Send this node's digests to the leader.

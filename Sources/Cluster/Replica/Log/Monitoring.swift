@@ -13,6 +13,8 @@ package enum ReplicaNotice: Hashable, Sendable {
     case behind(Lag?)
     /// This leader's disk is full, and it transfers leadership to a voter with space.
     case transferForSpace(to: NodeID)
+    /// This leader keeps pausing, and transfers leadership to a voter that does not.
+    case transferForPauses(to: NodeID)
     /// Whether this leader refuses writes because of other voters' disks.
     case quorumFull(Bool)
     /// This leader has no room for the log that a follower needs after its snapshot.
@@ -21,18 +23,22 @@ package enum ReplicaNotice: Hashable, Sendable {
     case expiriesDelayed(by: [ExpiryHolder])
 }
 
-/// Performs what `LagMonitor`, `HealthExchange`, `SpaceControl` and `CatchUps` decide.
+/// Performs what `LagMonitor`, `HealthExchange`, `PauseMonitor`, `SpaceControl` and `CatchUps`
+/// decide.
 extension Consensus {
     /// The cluster's commit index as far as it is known; this node may lack those entries.
     package var clusterCommit: LogIndex { node.clusterCommit }
 
     mutating func monitor(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
         node.hasSpace = stateDiskError == nil && log.room == .normal
+        pauses.tick(now: monotonic)
+        node.isSteady = pauses.isSteady
         let status = node.status()
         monitorCongestion(status, &effects)
         monitorLag(status, &effects)
         if status.role == .leader {
             monitorCatchUps(status, &effects)
+            if pauses.wantsTransfer { try transferForPauses(status, &effects) }
             return try monitorSpace(status, &effects)
         }
         node.entryBytesMax = log.entryBytesMax()
@@ -115,6 +121,23 @@ extension Consensus {
         let (newest, now) = (log.newestManifest?.index ?? .zero, now)
         guard let follower = catchUps.abandon(before: newest, now: now) else { return }
         effects.append(.notice(.transferOutrun(of: follower)))
+    }
+
+    private mutating func transferForPauses(
+        _ status: Status,
+        _ effects: inout [ConsensusEffect]
+    ) throws(ReplicaError) {
+        let health = self.health
+        let target = status.peers.first { peer in
+            guard peer.isVoter, peer.isCaughtUp, let fitness = peer.fitness else { return false }
+            return fitness.isSteady && fitness.mayLead && fitness.hasSpace
+                && !health.isAboutToStop(peer.id)
+                && health.canLead(peer.id, among: status.membership.incoming)
+        }
+        guard let target, node.takesProposals else { return }
+        do { try transferLeadership(to: target.id) } catch { throw .raft(error) }
+        pauses.transferBegan(now: monotonic)
+        effects.append(.notice(.transferForPauses(to: target.id)))
     }
 
     private mutating func monitorSpace(

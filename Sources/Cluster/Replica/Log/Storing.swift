@@ -183,9 +183,10 @@ extension Consensus {
 
     private var dueSnapshot: SnapshotManifest? {
         guard let manifest = backlog.snapshot, !backlog.pausesUpkeep else { return nil }
-        // A snapshot of the leader may have arrived meanwhile.
-        if let newest = log.newestManifest, manifest.index <= newest.index { return nil }
-        return manifest
+        guard let newest = log.newestManifest else { return manifest }
+        // A snapshot of the leader may have arrived meanwhile. Another copy of the same index is
+        // recorded, since it may replace a damaged one.
+        return manifest.index < newest.index || manifest == newest ? nil : manifest
     }
 
     /// The newest snapshot, if it is due to become the only one.

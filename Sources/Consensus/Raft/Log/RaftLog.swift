@@ -53,7 +53,8 @@ struct RaftLog {
 
     // MARK: Reading
 
-    /// The term of an entry; nil if it is compacted or after the end.
+    /// The term of an entry; nil if it is compacted or after the end. A damaged entry that only
+    /// other nodes can need counts as compacted, since a snapshot will replace it.
     func term(at index: LogIndex) throws(LogStorageError) -> Term? {
         if let term = tail.term(at: index) { return term }
         if index > last { return nil }
@@ -61,6 +62,7 @@ struct RaftLog {
             return try storage.term(at: index)
         } catch {
             if case .compacted = error { return nil }
+            if case .damaged = error, index < delivered { return nil }
             throw error
         }
     }

@@ -72,7 +72,8 @@ extension RaftNode {
         send(to: tracker[position].id, .append(append))
     }
 
-    /// Reads the entries for an append; nil if they were compacted, which can happen at any time.
+    /// Reads the entries for an append; nil if they were compacted, which can happen at any time,
+    /// or if they are damaged and a snapshot can take their place.
     private func entriesToSend(
         from next: LogIndex,
         bytesMax: Int
@@ -82,6 +83,7 @@ extension RaftNode {
             return try log.entries(from: next, through: log.last, bytesMax: bytesMax)
         } catch {
             if case .compacted = error { return nil }
+            if case .damaged = error, next <= log.delivered { return nil }
             throw error
         }
     }
@@ -90,12 +92,13 @@ extension RaftNode {
     private mutating func sendSnapshot(at position: Int) throws(LogStorageError) {
         let peer = tracker[position]
         let first = try log.storage.firstIndex()
-        guard let snapshot = try log.storage.snapshot(), snapshot.index.next >= first else {
+        guard let snapshot = try log.storage.snapshot(), snapshot.index.next >= first,
+            snapshot.index >= peer.next
+        else {
             needsSnapshot = true
             tracker[position].awaitSnapshot()
             return
         }
-        guard snapshot.index >= peer.next.previous else { throw .snapshotMissing }
         tracker[position].beginSnapshot(snapshot.index)
         snapshotTransfers.append(SnapshotTransfer(to: peer.id, term: term, snapshot: snapshot))
     }

@@ -26,7 +26,8 @@ extension RaftNode {
         let fitness = Fitness(
             hasSpace: hasSpace && !isStorageFailed,
             mayLead: mayCampaign,
-            entryBytesMax: min(entryBytesMax, limits.payloadBytesMax)
+            entryBytesMax: min(entryBytesMax, limits.payloadBytesMax),
+            isSteady: isSteady
         )
         for peer in reports.due {
             let acknowledged = tracker.progress(of: peer)?.acknowledged ?? .zero

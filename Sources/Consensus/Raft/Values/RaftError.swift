@@ -62,8 +62,6 @@ package enum LogStorageError: Error, CustomStringConvertible, Hashable, Sendable
     case damaged(index: LogIndex, String)
     /// An error of the operating system or the database.
     case failed(code: Int32, String)
-    /// The log was compacted, but no snapshot covers the missing entries.
-    case snapshotMissing
 
     package var description: String {
         switch self {
@@ -73,7 +71,6 @@ package enum LogStorageError: Error, CustomStringConvertible, Hashable, Sendable
             "entry \(index.rawValue) is missing; the log ends at \(last.rawValue)"
         case .damaged(let index, let reason): "entry \(index.rawValue) is damaged: \(reason)"
         case .failed(_, let reason): reason
-        case .snapshotMissing: "the log was compacted, but there is no snapshot"
         }
     }
 }

@@ -67,8 +67,11 @@ package struct Fitness: Hashable, Sendable {
     package var mayLead: Bool
     /// The longest payload that the node's log could store now.
     package var entryBytesMax: Int
+    /// Whether the node runs without pauses. Versions up to 0.26 never say so.
+    package var isSteady: Bool
 
-    package init(hasSpace: Bool, mayLead: Bool, entryBytesMax: Int) {
+    package init(hasSpace: Bool, mayLead: Bool, entryBytesMax: Int, isSteady: Bool = false) {
+        self.isSteady = isSteady
         self.hasSpace = hasSpace
         self.mayLead = mayLead
         self.entryBytesMax = entryBytesMax

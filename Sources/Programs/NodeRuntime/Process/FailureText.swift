@@ -15,6 +15,8 @@ enum FailureText {
         case .log(let error) where error.isFatal:
             "failed to write the Raft log: \(error); exiting. Acknowledged writes are safe; "
                 + "check the disk"
+        case .log(.damaged(let path, let damage)):
+            "failed to install the leader's snapshot: \(StoreError.damaged(path: path, damage))"
         case .log(let error): "failed to write the Raft log: \(error)"
         case .raft(let error): "failed to read the Raft log: \(error)"
         case .state(let error): "failed to apply a committed entry: \(error)"
@@ -25,10 +27,16 @@ enum FailureText {
 /// Ends the process at once. Only log messages are flushed, because after a failed write nothing
 /// more may reach the data directory.
 struct FatalExit: Sendable {
+    /// The state or the log, which the next start can be told to verify.
+    struct Suspect {
+        let directory: String
+        /// Whether this start has verified it after a failure, and found it intact.
+        let isCleared: Bool
+    }
+
     let logger: Logger
-    let suspect: SuspectMarker
-    /// Whether this start has verified the state after a failure, and found it intact.
-    let isStateCleared: Bool
+    let state: Suspect
+    let log: Suspect
 
     /// EX_IOERR of sysexits.h.
     static let exitCode: Int32 = 74
@@ -52,36 +60,44 @@ struct FatalExit: Sendable {
         _exit(Self.exitCode)
     }
 
-    /// Ends the process after an error of the replica. A damaged state restarts it instead, unless
-    /// this start has verified the state: the same entry would then fail after any restart.
+    /// Ends the process after an error of the replica. Damage restarts it instead, unless this
+    /// start has verified that file: the same entry would then fail after any restart.
     func end(_ error: ReplicaError) -> Never {
+        let text = FailureText.replica(error)
         switch error {
-        case .state(.damaged), .state(.storage(.corrupted)):
-            restart(FailureText.replica(error), isHopeless: isStateCleared)
-        default: end(FailureText.replica(error))
+        case .state(.damaged), .state(.storage(.corrupted)), .log(.damaged):
+            Self.restart(text, repairing: .state, state, logger: logger)
+        case .raft(.storage(.damaged)): Self.restart(text, repairing: .log, log, logger: logger)
+        default: end(text)
         }
     }
 
     /// Ends the process after an error of a checkpoint or of the scan. Damage restarts it instead.
     func end(stateFailure error: StoreError) -> Never {
-        if case .damaged = error { restart("\(error)", isHopeless: false) }
+        if case .damaged = error {
+            let suspect = Suspect(directory: state.directory, isCleared: false)
+            Self.restart("\(error)", repairing: .state, suspect, logger: logger)
+        }
         end(
             "failed to write the state: \(error); exiting. Acknowledged writes are safe; "
                 + "check the disk"
         )
     }
 
-    /// Restarts the process from the thread whose read has found damage, before it can answer.
-    fileprivate func endAtDamagedRow(in path: String) -> Never {
-        restart("\(path): damaged: a read has found a wrong checksum", isHopeless: isStateCleared)
-    }
-
-    /// Marks the state as suspect and restarts, since only a start can rebuild it. If `isHopeless`,
-    /// the process exits instead.
-    private func restart(_ text: String, isHopeless: Bool) -> Never {
-        do { try suspect.write() } catch { end("\(text); failed to mark the state: \(error)") }
-        guard !isHopeless else { end(text) }
-        logger.critical("\(text); restarting to verify and rebuild the state; check the disk")
+    /// Marks the file as suspect and restarts, since only a start can rebuild it. If it was cleared
+    /// before, the process exits instead.
+    fileprivate static func restart(
+        _ text: String,
+        repairing file: RepairedFile,
+        _ suspect: Suspect,
+        logger: Logger
+    ) -> Never {
+        let name = file.rawValue
+        do { try SuspectMarker(directory: suspect.directory).write() } catch {
+            end("\(text); failed to mark the \(name): \(error)", logger: logger)
+        }
+        guard !suspect.isCleared else { end(text, logger: logger) }
+        logger.critical("\(text); restarting to verify and rebuild the \(name); check the disk")
         HostProcess.finish(milliseconds: DaemonLimits.fatalFlushMilliseconds)
         ServiceProcess.restart()
         _exit(Self.exitCode)
@@ -94,9 +110,13 @@ extension StateSettings {
     func reportingDamage(in path: String, to logger: Logger) -> StateSettings {
         var settings = self
         settings.endAtDamage = { origin in
-            let suspect = SuspectMarker(directory: path)
-            FatalExit(logger: logger, suspect: suspect, isStateCleared: origin == .cleared)
-                .endAtDamagedRow(in: path)
+            // The thread whose read has found the damage must not answer.
+            FatalExit.restart(
+                "\(path): damaged: a read has found a wrong checksum",
+                repairing: .state,
+                FatalExit.Suspect(directory: path, isCleared: origin == .cleared),
+                logger: logger
+            )
         }
         settings.reportUnsealed = { missingBytes in
             logger.warning(

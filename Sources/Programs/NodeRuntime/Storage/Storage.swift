@@ -22,6 +22,9 @@ package struct Storage {
     let snapshots: SnapshotStore
     let opened: OpenedStore
     let spare: SpareSpace?
+    let repairs: RepairReports
+    /// Whether this start has verified the log after a failure, and found it intact.
+    private var isLogCleared = false
     private(set) var recovery = RecoveryFigures()
 
     var state: StateDirectory { opened.state }
@@ -36,8 +39,26 @@ package struct Storage {
         try SpareSpace(directory)?.adjust(stateBytes: 0)
         CrashMarker.install(path: SuspectMarker(directory: directory.statePath).path)
         FatalExit.logOverflowFailures(to: logger)
-        let applied = try AppliedPosition.read(dataDirectory: directory.path)
-        let log = try WriteAheadLog.open(directory.logPath, applied: applied)
+        let repairs = try RepairReports(in: directory, logger: logger)
+        try repairs.checkCount()
+        while true {
+            let storage = try attempt(directory, repairs: repairs, began: began, logger: logger)
+            try repairs.checkCount()
+            if let storage { return storage }
+        }
+    }
+
+    /// - Returns: nil if the state has met damage in the log, which the next attempt verifies.
+    private static func attempt(
+        _ directory: DataDirectory,
+        repairs: RepairReports,
+        began: Int64,
+        logger: Logger
+    ) throws -> Storage? {
+        let suspect = SuspectMarker(directory: directory.logPath)
+        let wasSuspect = suspect.exists
+        var applied = try AppliedPosition.read(dataDirectory: directory.path)
+        let (log, isRepaired) = try openLog(in: directory, applied: &applied, repairs: repairs)
         logger.info("\(log.recovery)", metadata: ["log": "\(directory.logPath)"])
         do throws(BackupError) { try SnapshotRestore.removeLeftovers(directory) } catch {
             logger.warning("failed to delete leftovers of a restore: \(error)")
@@ -46,7 +67,21 @@ package struct Storage {
             logger.warning("failed to delete an uploaded snapshot: \(error)")
         }
         let stateBegan = HostClock.microseconds()
-        var storage = try Storage(directory, log: log, lastApplied: applied, logger: logger)
+        var storage: Storage
+        do throws(StoreError) {
+            storage = try Storage(
+                directory,
+                log: log,
+                lastApplied: applied,
+                repairs: repairs,
+                logger: logger
+            )
+        } catch {
+            guard log.damage != nil, !wasSuspect else { throw error }
+            try suspect.write()
+            return nil
+        }
+        storage.isLogCleared = wasSuspect && !isRepaired
         try storage.measureRecovery(since: began, stateSince: stateBegan)
         return storage
     }
@@ -55,19 +90,24 @@ package struct Storage {
         _ directory: DataDirectory,
         log: WriteAheadLog,
         lastApplied: AppliedPosition?,
+        repairs: RepairReports,
         logger: Logger
     ) throws(StoreError) {
-        (self.directory, self.log) = (directory, log)
+        (self.directory, self.log, self.repairs) = (directory, log, repairs)
         do { snapshots = try SnapshotStore(directory: directory.snapshotsPath) } catch {
             throw .database("\(directory.snapshotsPath): \(error)")
         }
+        var settings = Self.stateSettings(for: log).reportingDamage(
+            in: directory.statePath,
+            to: logger
+        )
+        settings.reportRepair = { repairs.add($0, reason: $1) }
         var sources = OpenedStore.Sources(
             node: log.identity.node,
             log: log,
             snapshots: snapshots,
             statePath: directory.statePath,
-            settings: Self.stateSettings(for: log)
-                .reportingDamage(in: directory.statePath, to: logger)
+            settings: settings
         )
         sources.lastApplied = lastApplied
         sources.reportLeftovers = {
@@ -103,8 +143,8 @@ package struct Storage {
     func fatalExit(logger: Logger) -> FatalExit {
         FatalExit(
             logger: logger,
-            suspect: SuspectMarker(directory: state.path),
-            isStateCleared: state.origin == .cleared
+            state: FatalExit.Suspect(directory: state.path, isCleared: state.origin == .cleared),
+            log: FatalExit.Suspect(directory: directory.logPath, isCleared: isLogCleared)
         )
     }
 

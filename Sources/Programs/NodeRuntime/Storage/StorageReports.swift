@@ -11,7 +11,10 @@ import Synchronization
 /// Turns the storage driver's notices into log lines and metrics.
 struct StorageReports: Sendable {
     let counters: NodeCounters
+    let repairs: RepairReports
     let logger: Logger
+    let failure: FatalExit
+    private let checkFailures = LogRateLimiter()
     private let scanFailures = LogRateLimiter()
     private let roomFailures = LogRateLimiter()
     private let slowdowns = LogRateLimiter()
@@ -46,8 +49,10 @@ struct StorageReports: Sendable {
                 "the newest snapshot is missing or incomplete; taking a new one",
                 metadata: ["snapshot": "\(manifest.name)"]
             )
-        case .lookingFailed(let error):
-            logger.error("failed to look for the newest snapshot: \(error)")
+        case .repairing(let file, let reason): reportRepair(of: file, reason: reason)
+        case .checkingFailed(let error):
+            guard checkFailures.isDue() else { return }
+            logger.error("failed to check the log or a snapshot, will retry: \(error)")
         case .pruningFailed(let error): logger.error("failed to delete old snapshots: \(error)")
         case .keepingRoomFailed(let error):
             guard roomFailures.isDue() else { return }
@@ -73,6 +78,12 @@ struct StorageReports: Sendable {
         }
     }
 
+    private func reportRepair(of file: RepairedFile, reason: String) {
+        repairs.add(file, reason: reason)
+        repairs.publish(to: counters.rare)
+        do { try repairs.checkCount() } catch { failure.end("\(error)") }
+    }
+
     private func reportRoom(isFull: Bool) {
         counters.isStateFull.store(isFull, ordering: .relaxed)
         if isFull {
@@ -80,5 +91,11 @@ struct StorageReports: Sendable {
         } else {
             logger.notice("disk space for the state is free again; accepting writes")
         }
+    }
+}
+
+extension Storage {
+    func reports(counters: NodeCounters, logger: Logger, failure: FatalExit) -> StorageReports {
+        StorageReports(counters: counters, repairs: repairs, logger: logger, failure: failure)
     }
 }

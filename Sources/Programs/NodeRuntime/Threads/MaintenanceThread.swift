@@ -16,6 +16,7 @@ final class MaintenanceThread: @unchecked Sendable {
         let slots: SlotPool
         let spare: SpareSpace?
         let currentState: CurrentState
+        let publishRepairs: @Sendable () -> Void
         let wakeup: AutoResetEvent
         let lull: WriteLull
         let logger: Logger
@@ -80,7 +81,10 @@ final class MaintenanceThread: @unchecked Sendable {
         // After `growAhead`, so that writes are refused before the spare space is released.
         adjustSpareSpace()
         logDiskSpace()
-        clearReadersIfDue()
+        guard HostClock.monotonic() >= nextReaderCheck else { return }
+        nextReaderCheck = HostClock.monotonic() + RuntimeLimits.readerCheckMilliseconds
+        clearReaders()
+        dependencies.publishRepairs()
     }
 
     private func adjustSpareSpace() {
@@ -115,10 +119,7 @@ final class MaintenanceThread: @unchecked Sendable {
     }
 
     /// Frees pages that a killed reader, such as `roost-log dump | head`, holds in the state.
-    private func clearReadersIfDue() {
-        let now = HostClock.monotonic()
-        guard now >= nextReaderCheck else { return }
-        nextReaderCheck = now + RuntimeLimits.readerCheckMilliseconds
+    private func clearReaders() {
         do {
             try dependencies.currentState.environment.clearStaleReaders()
         } catch { dependencies.logger.error("failed to clear stale LMDB readers: \(error)") }

@@ -180,6 +180,11 @@ final class ServerSurroundings: ReplicaSurroundings {
                 "the disk is full; transferring leadership to a voter with space",
                 metadata: ["peer": "\(label(of: target))"]
             )
+        case .transferForPauses(let target):
+            logger.warning(
+                "this server keeps pausing; transferring leadership; check its machine's load",
+                metadata: ["peer": "\(label(of: target))"]
+            )
         case .transferOutrun(let follower):
             logger.warning(
                 "no room for the log that a member needs after its snapshot; check its link",

@@ -5,9 +5,12 @@ internal import Platform
 ///
 ///     LOCK                        locked while a process serves (see `File.tryLock`)
 ///     wal/{data.mdb,lock.mdb,trust}
+///     wal.damaged                 a copy of the last damaged log, if there was one
+///     repairs                     see `RepairRecord`
 ///     state/                      see `StateDirectory`
 ///     state.damaged               the last damaged file of a state, if there was one
 ///     snapshots/INDEX-TERM.{mdb,manifest}
+///     snapshots/damaged           the last damaged snapshot, if there was one
 ///     trial.mdb                   only while an unknown LMDB is tested
 package final class DataDirectory: Sendable {
     package let path: String

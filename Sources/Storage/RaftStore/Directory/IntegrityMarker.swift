@@ -11,12 +11,13 @@ internal import Platform
 /// A text file beside the data:
 ///
 ///     roost-trust 1
-///     boot BOOT-ID [write NUMBER]
+///     boot BOOT-ID [log SUMMARY] [write NUMBER]
 ///     file DEVICE INODE
 ///     open [write NUMBER] | clean | unsynced
 ///
 /// `write NUMBER` is the log's last durable write at the time of marking. It goes on a line that
-/// older versions ignore: the last line if the state is `open`, the boot line otherwise.
+/// older versions ignore: the last line if the state is `open`, the boot line otherwise. Only the
+/// log's marker has a `LogSummary`, and older versions drop it.
 package struct IntegrityMarker: Sendable {
     package enum Verdict: Hashable, Sendable {
         case closedCleanly
@@ -48,6 +49,7 @@ package struct IntegrityMarker: Sendable {
         /// The recorded state; `open` if the marker is missing or unreadable.
         package var state: State
         package var lastWrite: UInt64?
+        package var summary: LogSummary?
 
         package init(verdict: Verdict, state: State = .open, lastWrite: UInt64? = nil) {
             self.verdict = verdict
@@ -65,7 +67,7 @@ package struct IntegrityMarker: Sendable {
         self.bootID = bootID
     }
 
-    private var path: String { "\(directory)/trust" }
+    var path: String { "\(directory)/trust" }
     private var dataPath: String { "\(directory)/data.mdb" }
 
     package func verdict() throws(StoreError) -> Verdict { try read().verdict }
@@ -97,17 +99,27 @@ package struct IntegrityMarker: Sendable {
         do { place = try filePlace() } catch { throw StoreError(error) }
         let (boot, last) = (Self.parts(of: lines[1]), Self.parts(of: lines[3]))
         let state = State(rawValue: last.text) ?? .open
-        return Reading(
+        var reading = Reading(
             verdict: verdict(state, boot: boot.text, isSameFile: lines[2] == place),
             state: state,
             lastWrite: boot.write ?? last.write
         )
+        reading.summary = boot.summary.flatMap(LogSummary.init(text:))
+        return reading
     }
 
-    private static func parts(of line: Substring) -> (text: String, write: UInt64?) {
-        let words = line.split(separator: " ")
-        guard words.dropLast().last == "write" else { return (String(line), nil) }
-        return (words.dropLast(2).joined(separator: " "), words.last.flatMap { UInt64($0) })
+    private static func parts(of line: Substring)
+        -> (text: String, summary: Substring?, write: UInt64?)
+    {
+        var words = line.split(separator: " ")
+        func takeLast(named name: Substring) -> Substring? {
+            guard words.dropLast().last == name else { return nil }
+            defer { words.removeLast(2) }
+            return words.last
+        }
+        let write = takeLast(named: "write").flatMap { UInt64($0) }
+        let summary = takeLast(named: "log")
+        return (words.joined(separator: " "), summary, write)
     }
 
     private func verdict(_ state: State, boot: String, isSameFile: Bool) -> Verdict {
@@ -150,25 +162,44 @@ package struct IntegrityMarker: Sendable {
 
     /// Overwrites an existing marker in place, which needs no space: a node must start and stop on
     /// a full disk.
-    func mark(_ state: State, lastWrite: UInt64? = nil) throws(StoreError) {
+    func mark(_ state: State, lastWrite: UInt64? = nil, summary: LogSummary? = nil)
+        throws(StoreError)
+    {
         do {
-            let text = try text(state, lastWrite: lastWrite)
+            let text = try text(state, lastWrite: lastWrite, summary: summary)
             guard FileSystem.exists(path) else {
                 return try FileSystem.replace(path, with: text, in: directory)
             }
-            let file = try File(path, .readWrite)
-            try file.write(text.rawSpan, at: 0)
-            try file.truncate(to: text.count)
-            guard state != .unsynced else { return }
-            try file.sync()
+            try Self.overwrite(File(path, .readWrite), with: text, isFlushed: state != .unsynced)
             // A crashed process may have created the file without syncing its directory.
-            try FileSystem.syncDirectory(directory)
+            if state != .unsynced { try FileSystem.syncDirectory(directory) }
         } catch { throw StoreError(error) }
     }
 
-    private func text(_ state: State, lastWrite: UInt64?) throws(DiskError) -> [UInt8] {
+    /// Gives the marker of an open log another summary.
+    func update(_ file: borrowing File, lastWrite: UInt64, summary: LogSummary, isFlushed: Bool)
+        throws(StoreError)
+    {
+        do {
+            let text = try text(.open, lastWrite: lastWrite, summary: summary)
+            try Self.overwrite(file, with: text, isFlushed: isFlushed)
+        } catch { throw StoreError(error) }
+    }
+
+    private static func overwrite(_ file: borrowing File, with text: [UInt8], isFlushed: Bool)
+        throws(DiskError)
+    {
+        try file.write(text.rawSpan, at: 0)
+        try file.truncate(to: text.count)
+        if isFlushed { try file.sync() }
+    }
+
+    private func text(_ state: State, lastWrite: UInt64?, summary: LogSummary?) throws(DiskError)
+        -> [UInt8]
+    {
         let write = lastWrite.map { " write \($0)" } ?? ""
-        let boot = "boot \(bootID)\(state == .open ? "" : write)"
+        let log = summary.map { " log \($0.text)" } ?? ""
+        let boot = "boot \(bootID)\(log)\(state == .open ? "" : write)"
         let last = "\(state.rawValue)\(state == .open ? write : "")"
         return Array("roost-trust 1\n\(boot)\n\(try filePlace())\n\(last)\n".utf8)
     }

@@ -19,6 +19,10 @@ package struct LogCommit: Hashable, Sendable {
     /// The index before the cluster's first entry; 0 once that entry has been compacted.
     package var beginning: LogIndex { baseTerm == .zero ? firstIndex.previous : .zero }
 
+    /// The entry before the first one.
+    var base: LogPosition { LogPosition(term: baseTerm, index: firstIndex.previous) }
+    var end: LogPosition { LogPosition(term: lastTerm, index: lastIndex) }
+
     /// Restarts the log after a received snapshot.
     mutating func restart(after index: LogIndex, term: Term) {
         era += 1

@@ -5,8 +5,8 @@ package import Raft
 /// It pins nothing: the log may drop these entries and reuse their slots. A read then fails as for
 /// damage, and never yields other entries, since each frame has its segment's mark.
 package struct CommittedLog: Sendable {
-    private var segments: SegmentList
-    private let file: SegmentFile
+    private(set) var segments: SegmentList
+    let file: SegmentFile
     package let range: LogRange
     /// The newest snapshot's index. The next compaction may drop the entries up to it.
     package let snapshotIndex: LogIndex

@@ -14,8 +14,10 @@ package protocol DurableLog: LogStorage {
     var progress: UInt64 { get }
     /// The bytes written to the segments that are in use.
     var byteCount: Int { get }
-    /// Whether dropped entries still use space.
+    /// Whether `LogUpkeep.collectGarbage` has work.
     var hasGarbage: Bool { get }
+    /// What a read or a scan has found. Compaction beyond it is the repair.
+    var damage: LogDamage? { get }
 
     /// Sets space aside for an entry of the next write.
     /// - Parameter freesRoom: whether the entry may use the reserve; asked only if space is short.
@@ -37,6 +39,8 @@ package protocol DurableLog: LogStorage {
     func compact(upToCheckpoint index: LogIndex)
     /// - Parameter wait: is told whenever this waits for the disk.
     func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) throws(StoreError)
+    /// Takes the finding of a `LogScan`.
+    func noteDamage(inSegment number: UInt64, reason: String)
     /// Marks the log as closed cleanly. It must not be used afterwards.
     func close() throws(StoreError)
 }
@@ -45,7 +49,7 @@ package protocol DurableLog: LogStorage {
 package enum LogUpkeep: Sendable {
     /// Records a snapshot, as `DurableLog.record` does.
     indirect case record(SnapshotManifest, keeping: Int)
-    /// Frees the room of dropped entries, which any write does too.
+    /// Frees the room of dropped entries, which any write does too, and ends a damaged segment.
     case collectGarbage
 }
 

@@ -6,6 +6,8 @@ package protocol LogReading: AnyObject, Sendable {
     func read(at place: Int, count: Int) throws(StoreError) -> [UInt8]
     /// Drops the file's cached pages, so that the next reads come from the disk.
     func dropCache() throws(StoreError)
+    /// Opens the file again, for reads that bypass the page cache.
+    func uncached() throws(StoreError) -> any LogReading
 }
 
 /// The disk operations of a `WriteAheadLog`. Implemented by `LogFile` and by the simulator.
@@ -36,7 +38,11 @@ package protocol LogDisk: AnyObject, Sendable {
     func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError)
     /// Writes the integrity marker.
     /// - Parameter lastWrite: the number of the last durable write.
-    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64) throws(StoreError)
+    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary)
+        throws(StoreError)
+    /// Rewrites the marker after `mark` has opened the log. Without a flush, a power failure may
+    /// leave the one before.
+    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) throws(StoreError)
 }
 
 /// The units in which the log's file is written.
@@ -75,6 +81,8 @@ package struct StoredLog: Sendable {
     package var records: StateRecords
     package var slots: [Slot]
     package var marker: IntegrityMarker.Reading
+    /// Whether the last process has found damage, so that all frames must be verified.
+    package var isSuspect = false
 
     package init(records: StateRecords, slots: [Slot], marker: IntegrityMarker.Reading) {
         self.records = records

@@ -19,6 +19,8 @@ final class LogFileReader: LogReading {
     func dropCache() throws(StoreError) {
         do { try file.dropCachedPages() } catch { throw StoreError(error) }
     }
+
+    func uncached() throws(StoreError) -> any LogReading { try UncachedLogReader(self) }
 }
 
 /// Reads frames that are already durable, bypassing the page cache. Each direct write to the log
@@ -52,6 +54,8 @@ final class UncachedLogReader: LogReading {
     }
 
     func dropCache() throws(StoreError) { try cached.dropCache() }
+
+    func uncached() throws(StoreError) -> any LogReading { try cached.uncached() }
 }
 
 /// The log's data file, open for writing: frames go into the slots, all else through LMDB.
@@ -68,6 +72,8 @@ final class LogFile: LogDisk {
 
     private let table: LogTable
     private let marker: IntegrityMarker
+    /// It stays open, so that an election needs no free descriptor.
+    private let markerFile = Mutex<File?>(nil)
     private let file: File
     /// The file opened for direct I/O; nil if the file system lacks that, or if this is a copy.
     private let direct: Mutex<DirectFile?>
@@ -259,7 +265,27 @@ final class LogFile: LogDisk {
         }
     }
 
-    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64) throws(StoreError) {
-        if isSynced { try marker.mark(state, lastWrite: lastWrite) }
+    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary)
+        throws(StoreError)
+    {
+        guard isSynced else { return }
+        try marker.mark(state, lastWrite: lastWrite, summary: summary)
+        guard state == .open else { return }
+        try markerFile.withLock { file throws(StoreError) in file = try Self.open(marker.path) }
+    }
+
+    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) throws(StoreError) {
+        try markerFile.withLock { file throws(StoreError) in
+            switch file {
+            case .some(let open):
+                try marker.update(
+                    open,
+                    lastWrite: lastWrite,
+                    summary: summary,
+                    isFlushed: isFlushed
+                )
+            case .none: break
+            }
+        }
     }
 }

@@ -58,7 +58,8 @@ struct NewLog {
         )
         let frame = writer.bytes
         try disk.write(frame.rawSpan, at: slot.place)
-        try disk.mark(.clean, lastWrite: commit.transaction)
+        let summary = LogSummary(commit, memberships: memberships)
+        try disk.mark(.clean, lastWrite: commit.transaction, summary: summary)
     }
 }
 
@@ -99,7 +100,7 @@ extension WriteAheadLog {
         let loaded = try LoadedLog.load(
             file,
             stored.slots,
-            isTrusted: report.outcome != .verified || !report.isWhole,
+            isTrusted: !stored.isSuspect && (report.outcome != .verified || !report.isWhole),
             evidence: LogEvidence(marker: stored.marker, applied: applied)
         )
         report.finish(loaded, since: start)
@@ -173,7 +174,7 @@ extension WriteAheadLog {
     package static func remove(_ directory: String) throws(StoreError) {
         guard FileSystem.exists(directory) else { return }
         do {
-            for name in ["data.mdb", "lock.mdb", "trust"] {
+            for name in ["data.mdb", "lock.mdb", "trust", "suspect"] {
                 try FileSystem.remove("\(directory)/\(name)")
             }
             try FileSystem.removeDirectory("\(directory)/\(unfinished)")
@@ -225,7 +226,9 @@ extension WriteAheadLog {
             marked.lastWrite = nil
         }
         let contents = try LogTableContents.read(path)
-        let stored = StoredLog(records: contents.records, slots: contents.slots, marker: marked)
+        let suspect = SuspectMarker(directory: directory)
+        var stored = StoredLog(records: contents.records, slots: contents.slots, marker: marked)
+        stored.isSuspect = suspect.exists
         return try open(
             stored,
             reading: LogFileReader(path),
@@ -233,14 +236,23 @@ extension WriteAheadLog {
             settings: settings,
             carried: carried
         ) { () throws(StoreError) -> any LogDisk in
-            try contents.meta.extend(path)
-            return try LogFile(
-                openTable(directory, settings),
-                slots: contents.slots,
-                marker: marker,
-                isSynced: settings.isSynced
-            )
+            if stored.isSuspect { try suspect.remove() }
+            return try openFile(contents, marker: marker, settings)
         }
+    }
+
+    static func openFile(
+        _ contents: LogTableContents,
+        marker: IntegrityMarker,
+        _ settings: LogSettings
+    ) throws(StoreError) -> LogFile {
+        try contents.meta.extend("\(marker.directory)/data.mdb")
+        return try LogFile(
+            openTable(marker.directory, settings),
+            slots: contents.slots,
+            marker: marker,
+            isSynced: settings.isSynced
+        )
     }
 
     /// Makes the last write of a crashed process durable, and has recovery read the disk: the page

@@ -14,6 +14,7 @@ package import Raft
 /// - Each frame carries the hard state and the log's first and last index, so these change
 ///   atomically with the entries.
 /// - A slot is reused only after the frame that drops its entries is durable.
+/// - When a write returns, the marker has its term, vote and memberships too; see `DamagedLog`.
 /// - Nothing is written after a failed flush, since the disk's content is unknown then.
 package final class WriteAheadLog {
     package let directory: String
@@ -27,11 +28,14 @@ package final class WriteAheadLog {
     package let flushes = SharedDistribution()
 
     private let disk: any LogDisk
-    private let file: SegmentFile
+    let file: SegmentFile
     /// The error of a write that failed; nothing is written after it.
     private var failure: StoreError?
     private var records: StateRecords
-    private var segments: SegmentList
+    var segments: SegmentList
+    var foundDamage: LogDamage?
+    /// What the marker has, and its number of a write.
+    private var marked: (summary: LogSummary, write: UInt64)
     private var writer = LogFrameWriter()
     private var compactionTarget = LogIndex.zero
     /// The observer that is told whenever the current write waits for the disk; nil between writes.
@@ -68,6 +72,7 @@ package final class WriteAheadLog {
         bootstrapRecord = known.bootstrapRecord ?? BootstrapRecord(singleNode: identity)
         manifests = known.manifests
         segments = loaded.segments
+        marked = (loaded.segments.summary, loaded.segments.commit.transaction)
         let sparse = loaded.free.filter(disk.hasHoles)
         slots = try SlotPool(
             disk,
@@ -83,7 +88,7 @@ package final class WriteAheadLog {
         try disk.fillHoles(first: segments.newest.slot, leaving: settings.leftFreeBytes)
         let zeros = [UInt8](repeating: 0, count: 8)
         for place in loaded.remnants { try writeDurably(zeros.rawSpan, at: place) }
-        try disk.mark(.open, lastWrite: segments.commit.transaction)
+        try mark(.open)
         if segments.commit.lastIndex > .zero {
             // The state is not open yet, so the room of its next snapshot is estimated generously
             // until the first decision. Otherwise every start would give the log a part of it.
@@ -147,12 +152,38 @@ package final class WriteAheadLog {
             part.snapshot = nil
         }
         try append(part)
+        let isSameVote =
+            marked.summary.term == write.hardState.term
+            && marked.summary.vote == write.hardState.vote
+        if !isSameVote || write.memberships != nil { try updateMarker() }
         slots.fulfil(promisedBytes: promised)
         precondition(hardState == write.hardState, "the last part has the whole hard state")
         invariant(
             write.entries.isEmpty || segments.commit.lastIndex == write.entries.last?.index,
             "the log ends with the write"
         )
+    }
+
+    private func mark(_ state: IntegrityMarker.State) throws(StoreError) {
+        try disk.mark(state, lastWrite: segments.commit.transaction, summary: segments.summary)
+    }
+
+    /// Only new memberships are flushed. A second flush for each vote would double the time of an
+    /// election, so that copy counts only while the system runs.
+    @inline(never)
+    private func updateMarker() throws(StoreError) {
+        let summary = segments.summary
+        let isFlushed = summary.memberships != marked.summary.memberships
+        let lastWrite = isFlushed ? segments.commit.transaction : marked.write
+        do throws(StoreError) {
+            try waitingForDisk { () throws(StoreError) in
+                try disk.updateMarker(lastWrite: lastWrite, summary: summary, isFlushed: isFlushed)
+            }
+        } catch {
+            if error.isFatal { failure = error }
+            throw error
+        }
+        marked = (summary, lastWrite)
     }
 
     /// The end of the longest prefix that has at most `bytesMax` bytes; it has at least one entry.
@@ -197,15 +228,16 @@ package final class WriteAheadLog {
         commit.hardState = write.hardState
         let target = min(compactionTarget, commit.lastIndex)
         if target >= commit.firstIndex {
-            if let written = write.entries.first(where: { $0.index == target }) {
-                commit.baseTerm = written.term
+            let written = write.entries.first { $0.index == target }
+            if let term = written == nil ? try baseTerm(at: target) : written?.term {
+                (commit.firstIndex, commit.baseTerm) = (target.next, term)
             } else {
-                commit.baseTerm = try storedTerm(at: target)
+                // The snapshot that replaces the damaged entry ends the compaction.
+                compactionTarget = .zero
             }
-            commit.firstIndex = target.next
         }
         try append(commit, entries: write.entries[...], memberships: write.memberships)
-        invariant(!hasGarbage, "a write drops all compacted entries")
+        invariant(!hasDroppedEntries, "a write drops all compacted entries")
     }
 
     private func append(
@@ -268,7 +300,7 @@ package final class WriteAheadLog {
             try waitingForDisk { () throws(StoreError) in try disk.write(bytes, at: place) }
         } catch {
             let failed = StoreError.flushFailed(path: directory, error) { () throws(StoreError) in
-                try disk.mark(.unsynced, lastWrite: segments.commit.transaction)
+                try mark(.unsynced)
             }
             failure = failed
             throw failed
@@ -400,16 +432,29 @@ package final class WriteAheadLog {
         compactionTarget = max(compactionTarget, index)
     }
 
-    /// Whether dropped entries still use space.
-    package var hasGarbage: Bool {
+    package var hasGarbage: Bool { hasDroppedEntries || isDamagedSegmentToEnd }
+
+    private var hasDroppedEntries: Bool {
         let commit = segments.commit
         return min(compactionTarget, commit.lastIndex) >= commit.firstIndex
     }
 
-    /// Drops entries in a write of its own, for idle times.
+    /// The snapshot comes first, since a write to a damaged file may fail and end the process.
+    private var isDamagedSegmentToEnd: Bool {
+        guard case .open(let last) = damage?.stage else { return false }
+        return last <= newestManifest?.index ?? .zero
+    }
+
+    /// Drops entries in a write of its own, for idle times. It also ends a damaged segment, since
+    /// the newest one cannot be dropped.
     package func collectGarbage(wait: (any DiskWait)? = nil) throws(StoreError) {
-        guard hasGarbage else { return }
-        try write(LogWrite(id: .zero, hardState: hardState), wait: wait)
+        if hasDroppedEntries { try write(LogWrite(id: .zero, hardState: hardState), wait: wait) }
+        guard isDamagedSegmentToEnd else { return }
+        if let failure { throw failure }
+        diskWait = wait
+        defer { diskWait = nil }
+        try beginSegment(for: LogEvidence.closingBytes, freesSlots: true)
+        updateSizes()
     }
 
     package func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) throws(StoreError) {
@@ -434,7 +479,7 @@ package final class WriteAheadLog {
                 guard case .diskFull = error else { throw error }
             }
         }
-        try disk.mark(.clean, lastWrite: segments.commit.transaction)
+        try mark(.clean)
     }
 
     private func updateSizes() {
@@ -456,99 +501,5 @@ package final class WriteAheadLog {
             }
         }
         slots.update(coveredBytes: covered, uncoveredBytes: uncovered)
-    }
-
-    // MARK: Reading
-
-    /// The stored entries that are known to be committed.
-    /// - Parameters:
-    ///   - commit: Raft's commit index, which may be ahead of what is stored.
-    ///   - term: Raft's term.
-    package func committed(through commit: LogIndex, in term: Term) -> CommittedLog {
-        let stored = segments.commit
-        // A log that ends in an earlier term may have entries that the next write replaces.
-        let known = max(stored.hardState.commit, stored.lastTerm == term ? commit : .zero)
-        return CommittedLog(
-            segments,
-            in: file,
-            last: max(min(known, stored.lastIndex), stored.firstIndex.previous),
-            snapshotIndex: newestManifest?.index ?? .zero
-        )
-    }
-
-    private func storedTerm(at index: LogIndex) throws(StoreError) -> Term {
-        do throws(LogStorageError) { return try term(at: index) } catch {
-            throw .damaged(path: directory, [Damage(.record, index: index, "\(error)")])
-        }
-    }
-
-    private func forEachEntry(
-        from: LogIndex,
-        _ body: (LogIndex, Term, Entry.Kind, RawSpan) -> Bool
-    ) throws(LogStorageError) {
-        invariant(from >= segments.commit.firstIndex, "compacted entries are not read")
-        do throws(StoreError) {
-            try segments.forEachEntryBesideWrites(from: from, in: file, body)
-        } catch {
-            guard case .damaged(_, let damage) = error, let first = damage.first else {
-                throw .failed(code: 0, error.description)
-            }
-            throw .damaged(index: first.index ?? .zero, first.text)
-        }
-    }
-}
-
-extension WriteAheadLog: LogStorage {
-    package func firstIndex() throws(LogStorageError) -> LogIndex { segments.commit.firstIndex }
-
-    package func lastIndex() throws(LogStorageError) -> LogIndex { segments.commit.lastIndex }
-
-    package func term(at index: LogIndex) throws(LogStorageError) -> Term {
-        let commit = segments.commit
-        if index == commit.lastIndex { return commit.lastTerm }
-        if index == commit.firstIndex.previous { return commit.baseTerm }
-        try checkHeld(index)
-        var found = Term.zero
-        try forEachEntry(from: index) { _, term, _, _ in
-            found = term
-            return false
-        }
-        return found
-    }
-
-    package func entries(
-        from: LogIndex,
-        to: LogIndex,
-        bytesMax: Int
-    ) throws(LogStorageError) -> [Entry] {
-        guard from < to else { return [] }
-        try checkHeld(from)
-        try checkHeld(to.previous)
-        var found: [Entry] = []
-        var bytes = 0
-        try forEachEntry(from: from) { index, term, kind, payload in
-            bytes += payload.byteCount + Entry.overheadBytes
-            if bytes > bytesMax, !found.isEmpty { return false }
-            found.append(
-                Entry(index: index, term: term, kind: kind, payload: payload.copiedBytes())
-            )
-            return index.next < to && bytes < bytesMax
-        }
-        invariant(found.first?.index == from, "a read begins with the entry asked for")
-        invariant(found.last?.index.next == from.advanced(by: found.count), "a read has no gaps")
-        invariant(found.count <= to.count(after: from), "a read ends within its range")
-        return found
-    }
-
-    package func snapshot() throws(LogStorageError) -> SnapshotDescriptor? {
-        newestManifest?.descriptor
-    }
-
-    private func checkHeld(_ index: LogIndex) throws(LogStorageError) {
-        let commit = segments.commit
-        if index < commit.firstIndex {
-            throw .compacted(index: index, first: commit.firstIndex)
-        }
-        if index > commit.lastIndex { throw .unavailable(index: index, last: commit.lastIndex) }
     }
 }

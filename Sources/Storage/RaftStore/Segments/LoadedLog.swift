@@ -20,6 +20,8 @@ struct LoadedLog {
     /// so that a later recovery cannot mistake them for part of that write.
     private(set) var remnants: [Int] = []
     private var endsWithEntries = false
+    /// Whether no whole frame follows the last damage.
+    private var endsWithDamage = false
 
     /// Finds the newest segment, and follows its frames to the last whole one.
     /// - Parameters:
@@ -137,11 +139,11 @@ struct LoadedLog {
             note(Damage(.chain, flaw), segment)
         }
         segments.follow(frame)
-        endsWithEntries = frame.count > 0
+        (endsWithEntries, endsWithDamage) = (frame.count > 0, false)
     }
 
     private mutating func note(_ found: Damage, _ segment: Segment) {
-        torn = nil
+        (torn, endsWithDamage) = (nil, true)
         var found = found
         found.index = segments.commit.lastIndex.next
         found.text = "segment \(segment.number): \(found.text)"
@@ -172,6 +174,13 @@ struct LoadedLog {
             return true
         }
         return false
+    }
+
+    /// Whether the last whole frame of a damaged log is its last durable write.
+    func hasIntactEnd(in file: SegmentFile, by evidence: LogEvidence) throws(StoreError) -> Bool {
+        var judged = self
+        try judged.judgeEnd(file, evidence)
+        return !judged.endsWithDamage
     }
 
     /// Records damage if there is evidence of a durable write after the last whole frame.

@@ -31,7 +31,7 @@ final class SegmentFile: Sendable {
 
     /// Opens the file again for reads that bypass the page cache; see `UncachedLogReader`.
     func uncached() throws(StoreError) -> SegmentFile {
-        SegmentFile(try UncachedLogReader(file), salt: salt)
+        SegmentFile(try file.uncached(), salt: salt)
     }
 
     func dropCache() throws(StoreError) { try file.dropCache() }
@@ -128,6 +128,13 @@ struct FrameWalk {
         let frame = try frame(at: position)
         position += frame?.byteCount ?? 0
         return frame
+    }
+
+    /// Where the next frame says that it ends in its segment; nil if its header is not here.
+    var claimedEnd: Int? {
+        guard position + LogFrame.headerBytes <= bytes.count else { return nil }
+        let length = Int(bytes.rawSpan[word: position + 24] >> 32)
+        return start + position + LogFrame.paddedBytes(LogFrame.headerBytes + length)
     }
 
     /// Goes on to where the next frame begins, whole or not; false if none does.

@@ -19,6 +19,8 @@ struct SegmentList {
 
     var newest: Segment { all[all.count - 1] }
 
+    var summary: LogSummary { LogSummary(commit, memberships: memberships) }
+
     var byteCount: Int { all.reduce(0) { $0 + $1.end } }
 
     /// Begins with the first frame of a segment.

@@ -19,6 +19,8 @@ package enum SnapshotError: Error, Hashable, Sendable {
     case cancelled
     /// The state that was copied could not be checked for damage.
     case unverified
+    /// The log could not be opened for a check.
+    case unchecked(reason: String)
     /// The copy has no applied index.
     case undescribed(path: String, reason: String)
     /// Snapshots exist, but none is intact.
@@ -43,6 +45,7 @@ extension SnapshotError: CustomStringConvertible {
         case .damagedCopy(let path, let reason): "\(path): damaged on the disk: \(reason)"
         case .cancelled: "the server stops"
         case .unverified: "the state cannot be verified while its disk is full or the server stops"
+        case .unchecked(let reason): reason
         case .undescribed(let path, let reason): "\(path): \(reason)"
         case .noneVerifies(let directory): "\(directory): no valid snapshot"
         }

@@ -192,6 +192,23 @@ package final class SnapshotStore: Sendable {
         } catch { throw .disk(error) }
     }
 
+    /// Where the last damaged snapshot is kept.
+    package var damagedPath: String { "\(directory)/damaged" }
+
+    /// Whether a later snapshot of the same index has the file names that this one had.
+    func isSuperseded(_ manifest: SnapshotManifest) throws(SnapshotError) -> Bool {
+        try list().contains { $0 != manifest && stem(of: $0) == stem(of: manifest) }
+    }
+
+    /// Removes a snapshot that is damaged or has lost its file, and keeps what there is.
+    package func setAside(_ manifest: SnapshotManifest) throws(SnapshotError) {
+        guard try !isSuperseded(manifest) else { return }
+        do { try FileSystem.rename(path(of: manifest), to: damagedPath) } catch {
+            guard error.isMissing else { throw .disk(error) }
+        }
+        try remove(manifest)
+    }
+
     /// Removes the other snapshots up to `last`, which belong to a corrupt state.
     package func keepOnly(_ kept: SnapshotManifest, through last: LogIndex = LogIndex(.max))
         throws(SnapshotError)

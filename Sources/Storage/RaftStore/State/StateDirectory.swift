@@ -214,6 +214,8 @@ package struct StateSettings: Sendable {
     package var endAtDamage: (@Sendable (StateOrigin) -> Never)?
     /// Gets the bytes that the disk lacks, if the rows stay without seals for that reason.
     package var reportUnsealed: @Sendable (Int) -> Void = { _ in }
+    /// Is told of damage that a start has repaired.
+    package var reportRepair: @Sendable (RepairedFile, _ reason: String) -> Void = { _, _ in }
     /// The bytes that rewriting the file must save at least.
     package var shrinkingBytesMin = 32 << 20
     /// The bytes that are rewritten in one step.

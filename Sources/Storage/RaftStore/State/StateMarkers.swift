@@ -104,16 +104,16 @@ struct ClosingMarker {
     }
 }
 
-/// An empty file that makes the next start verify the whole state, from the disk, before LMDB reads
-/// it. A process creates it when it finds damage, fails to flush the state, or crashes.
+/// An empty file that makes the next start verify the whole state or log from the disk. A process
+/// creates it when it finds damage, and the state's also when it fails to flush that, or crashes.
 package struct SuspectMarker: Sendable {
     private let directory: String
 
-    /// - Parameter directory: the state's directory.
+    /// - Parameter directory: the directory of the state or the log.
     package init(directory: String) { self.directory = directory }
 
     package var path: String { "\(directory)/suspect" }
-    var exists: Bool { FileSystem.exists(path) }
+    package var exists: Bool { FileSystem.exists(path) }
 
     /// Creates the marker without a flush: after a power failure the damage is found again.
     package func write() throws(StoreError) {
@@ -168,8 +168,13 @@ package final class AppliedMarker {
         )
     }
 
-    fileprivate static func remove(directory: String) throws(StoreError) {
-        do { try FileSystem.remove(path(in: directory)) } catch { throw StoreError(error) }
+    /// Durable when it returns.
+    package static func remove(directory: String) throws(StoreError) {
+        do throws(DiskError) {
+            if try FileSystem.remove(path(in: directory)) {
+                try FileSystem.syncDirectory(directory)
+            }
+        } catch { throw StoreError(error) }
     }
 
     /// Records a newly applied entry. Older indexes, as in a replay, and a full disk are ignored.

@@ -113,6 +113,32 @@ extension StateDirectory {
         }
     }
 
+    /// Verifies the whole file of a state that is not open, and changes nothing.
+    /// - Returns: the summary's row as of the last checkpoint; nil if there is no state yet.
+    /// - Throws: also if the state is known to be wrong.
+    package static func verifiedSummary(in directory: String, settings: StateSettings)
+        throws(StoreError) -> [UInt8]?
+    {
+        let divergence = DivergenceMarker(directory: directory)
+        guard try !divergence.isLost, try StateFile.exists(in: directory),
+            let place = settings.summaryPlace
+        else { return nil }
+        try StateFile.checkOwner(in: directory) { settings.owner }
+        let state = try InspectedState(directory, isServed: false)
+        state.scratch = directory
+        guard try divergence.read() == nil, !state.condition.mayBeTorn,
+            try state.verifyPages() == nil
+        else { throw .database("the state is not intact either") }
+        return try state.value(table: place.table, key: place.key)
+    }
+
+    /// Keeps the state's file as a damaged one, so that the next `open` finds none.
+    package static func setAside(_ directory: String) throws(StoreError) {
+        do throws(DiskError) {
+            try FileSystem.rename(StateFile.path(in: directory), to: damagedPath(of: directory))
+        } catch { throw StoreError(error) }
+    }
+
     private enum Opening {
         case intact(StateDirectory)
         case flawed(Flaw)
@@ -168,6 +194,7 @@ extension StateDirectory {
             }
             origin = .awaitsLeader(reason: flaw.reason)
         }
+        if flaw.isDamage { settings.reportRepair(.state, flaw.reason) }
         let wasLost = try divergence.isLost
         try replaceFile(
             in: directory,

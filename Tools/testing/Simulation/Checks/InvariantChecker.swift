@@ -136,8 +136,8 @@ final class InvariantChecker {
             let host = self.run.host(node)
             // A lost disk never votes again, so a majority of the others must have the entry.
             if host.isLost { return true }
-            // Nor does an older disk vote for a log without it.
-            if self.run.rollbacks.lacking === host { return true }
+            // Nor does an older or a repaired disk vote for a log without it.
+            if self.run.rollbacks.lacks(host) { return true }
             let log = host.log
             if log.contents.base >= index { return true }
             return log.entry(at: index)?.term == mark.term

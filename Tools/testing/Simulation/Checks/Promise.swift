@@ -37,9 +37,11 @@ package enum Promise: String, CaseIterable, Sendable {
     case writeProgress = "Write progress"
     case readyMeansServing = "Ready means serving"
     case fullLeaderStepsDown = "A full leader steps down"
+    case pausingLeaderHandsOver = "A pausing leader hands over"
     case noFullDiskIsDeadEnd = "No full disk is a dead end"
     case crashRecovery = "Crash recovery"
     case damageIsDetected = "Damage is detected"
+    case damageIsRepaired = "Damage is repaired"
     case safeReturnOfOlderDisk = "Safe return of an older disk"
     case votesAreRemembered = "Votes are remembered"
     case memberIdentity = "Member identity"
@@ -51,7 +53,7 @@ package enum Promise: String, CaseIterable, Sendable {
         case .consistentReads: [Mutant.skipsReadIndex, Mutant.trustsOldLeader]
         case .defaultReads: [Mutant.trustsOldWord, Mutant.trustsVotersToWait]
         case .singleSystemImage: [Mutant.resumesInThePast]
-        case .durableWrites: [Mutant.losesTail, Mutant.acknowledgesTooMuch]
+        case .durableWrites: [Mutant.losesTail, Mutant.acknowledgesTooMuch, Mutant.forgetsDamage]
         case .oneOrderOfWrites: [Mutant.swapsEntries, Mutant.forwardsTwice]
         case .atomicTransactions: [Mutant.cutsMultis, Mutant.skipsRollback]
         case .currentRights:
@@ -88,9 +90,11 @@ package enum Promise: String, CaseIterable, Sendable {
         case .writeProgress: [LinkMutant.keepsNarrowLeader]
         case .readyMeansServing: [LinkMutant.ignoresCongestion]
         case .fullLeaderStepsDown: [Mutant.leadsWhenFull]
+        case .pausingLeaderHandsOver: [Mutant.leadsWhenPausing]
         case .noFullDiskIsDeadEnd: RoomMutant.allCases
         case .crashRecovery: [Mutant.skipsSync, Mutant.losesRuns, Mutant.checkpointsBeforeHistory]
         case .damageIsDetected: [Mutant.altersEntry, Mutant.rotsRecord]
+        case .damageIsRepaired: [Mutant.overlooksDamage]
         case .safeReturnOfOlderDisk: [Mutant.forgetsItsLoss, Mutant.trustsOldMatch]
         case .votesAreRemembered: [Mutant.forgetsVote, Mutant.forgetsTerm]
         case .memberIdentity: [MembershipMutant.admitsCopies, MembershipMutant.derivesClusterID]

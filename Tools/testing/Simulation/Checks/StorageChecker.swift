@@ -146,7 +146,10 @@ final class StorageChecker {
                 "node \(host.id.rawValue) makes snapshot \(manifest.index.rawValue) its state"
             )
             host.volume.counts.moves += 1
-        case .snapshotFailed, .shrinkingFailed, .scanFailed, .markingFailed, .lookingFailed,
+        case .repairing(let file, let reason):
+            run.trace("node \(host.id.rawValue) repairs its \(file): \(reason)")
+            host.meets(.flippedBit, in: run)
+        case .snapshotFailed, .shrinkingFailed, .scanFailed, .markingFailed, .checkingFailed,
             .pruningFailed, .keepingRoomFailed:
             fail("reports \(notice)")
         }

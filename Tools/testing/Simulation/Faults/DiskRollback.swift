@@ -23,22 +23,31 @@ final class DiskRollback {
     private unowned let run: SimulationRun
     private var victim: Victim?
     private(set) var rolledBack: Set<NodeID> = []
+    /// The nodes whose repair of their log has dropped entries.
+    private var shortened: Set<NodeID> = []
     /// Each node's stand-in for the server's `ForgottenMarker`.
     private var markers: [NodeID: LogPosition] = [:]
 
     init(run: SimulationRun) { self.run = run }
 
     /// The node that lacks what it has promised.
-    var lacking: Host? {
-        if let current = victim, current.host.logEnd >= current.promised { victim = nil }
+    private var lacking: Host? {
+        if let current = victim, current.host.log.contents.end >= current.promised { victim = nil }
         return victim?.host
+    }
+
+    /// Whether the node lacks entries that it has acknowledged, for its disk's age or for damage.
+    func lacks(_ host: Host) -> Bool {
+        lacking === host || shortened.contains(host.id) && markers[host.id] != nil
     }
 
     // MARK: The faults
 
     /// Copies the disk now, and puts it back later if the cluster can afford that then.
     func begin(_ kind: FaultKind, on host: Host) -> Bool {
-        guard host.isUp, run.replacements.canSpareVoter else { return false }
+        guard host.isUp, !host.log.reliesOnState, run.replacements.canSpareVoter else {
+            return false
+        }
         let copy = host.copyDisk()
         let age = run.dice.skewed(20_000...(kind == .lostTail ? 1_000_000 : 15_000_000))
         run.plan(at: run.now + age) { [unowned self] in
@@ -70,7 +79,7 @@ final class DiskRollback {
         host.meets(kind, in: run)
         run.trace("node \(host.id.rawValue) gets an older disk: \(kind.name)")
         host.stop(.powerCut, in: run)
-        let promised = max(host.logEnd, LogPosition(term: term, index: .zero))
+        let promised = max(host.log.contents.end, LogPosition(term: term, index: .zero))
         victim = Victim(host: host, promised: promised, wasNeeded: isNeeded)
         rolledBack.insert(host.id)
         run.votes.rolledBack(host)
@@ -105,14 +114,26 @@ final class DiskRollback {
 
     /// What a process finds at its start.
     func marker(of host: Host) -> LogPosition? {
-        run.mutant == .forgetsItsLoss ? nil : markers[host.id]
+        run.mutant == .forgetsItsLoss || run.mutant == .forgetsDamage ? nil : markers[host.id]
+    }
+
+    /// A start repairs the node's log.
+    func repaired(_ host: Host, by repair: LogRepair) {
+        run.trace(
+            "node \(host.id.rawValue) repairs its log behind entry \(repair.base.index.rawValue)"
+        )
+        host.meets(.flippedBit, in: run)
+        guard let forgotten = repair.forgotten else { return }
+        run.trace("node \(host.id.rawValue) lacks the entries up to \(forgotten)")
+        shortened.insert(host.id)
+        markers[host.id] = max(markers[host.id] ?? forgotten, forgotten)
     }
 
     /// A node has found that it lacks entries, or has them again.
     func forgot(_ position: LogPosition?, on host: Host) {
         markers[host.id] = position
         guard let position else { return }
-        guard rolledBack.contains(host.id) else {
+        guard rolledBack.contains(host.id) || shortened.contains(host.id) else {
             return run.invariants.fail(
                 "node \(host.id.rawValue) lacks entry \(position.index.rawValue), which it "
                     + "acknowledged, though its disk was never set back",
@@ -134,13 +155,5 @@ final class DiskRollback {
             for leader in run.hosts.filter(\.isLeader) { run.strike(leader, .processCrash) }
             if run.dice.chance(700) { run.bounce(host) }
         }
-    }
-}
-
-extension Host {
-    /// The last entry on the disk.
-    fileprivate var logEnd: LogPosition {
-        let last = log.contents.last
-        return LogPosition(term: log.entry(at: last)?.term ?? log.contents.baseTerm, index: last)
     }
 }

@@ -110,7 +110,7 @@ final class FaultInjector {
         case .membershipChange: changeMembership()
         case .clientDrop: dropClient()
         case .diskLoss: run.replacements.lose(host)
-        case .flippedBit: run.replacements.spoilRecord(of: host)
+        case .flippedBit: run.replacements.spoilFile(of: host)
         case .restoredDirectory, .lostTail: run.rollbacks.begin(kind, on: host)
         case .leaderDiskFull: fillLeaderDisk()
         case .frozenMachine: freeze(host)

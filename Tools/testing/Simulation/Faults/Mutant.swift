@@ -35,6 +35,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case retriesFailedFlush
     /// Takes damage to the last write for an incomplete write, and drops it.
     case dropsDamagedTail
+    /// Drops damaged entries, and then votes as if it had never acknowledged them.
+    case forgetsDamage
+    /// The checks of log and snapshots read nothing.
+    case overlooksDamage
 
     // Bugs in the messages between nodes:
     /// Counts refused votes as granted.
@@ -143,6 +147,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case overlooksBusyLoop
     /// A follower does not tell the leader that it is busy.
     case hidesBusyFollower
+    /// No follower tells a pausing leader that it could take over.
+    case leadsWhenPausing
     /// A follower always says that it is busy.
     case staysBusy
     /// A busy follower does not tell a new leader whose clients it has.
@@ -306,6 +312,10 @@ package enum Mutant: String, CaseIterable, Sendable {
             settings.faults = [.diskError, .diskError, .processCrash, .powerCut]
         case .dropsDamagedTail:
             settings.faults = [.flippedBit, .processCrash, .processCrash, .powerCut]
+        case .overlooksDamage:
+            (settings.faults, settings.faultyMicroseconds) = ([.flippedBit], 5_000_000)
+            (settings.faultMicroseconds, settings.entriesPerSnapshot) = (400_000, 100_000)
+            (settings.thinkMicroseconds, settings.outdatedCount) = (2_000_000, 0)
         case .votesEmptied:
             settings.faults = [.diskLoss, .diskLoss, .fullPartition, .processCrash]
         default: break
@@ -362,6 +372,9 @@ package enum Mutant: String, CaseIterable, Sendable {
             let peer = run.process(message.to)?.status.peers.first { $0.id == message.from }
             // In the leader's own term, this message has no effect.
             if let peer, previous <= peer.match { message.body = .staleTerm }
+        case (.leadsWhenPausing, .report(var report)):
+            report.fitness.isSteady = false
+            message.body = .report(report)
         case (.leadsWhenFull, .report(var report)):
             report.fitness.mayLead = false
             message.body = .report(report)

@@ -12,9 +12,6 @@ final class NodeReplacement {
     private unowned let run: SimulationRun
     /// The machine whose disk is lost.
     private var lost: Host?
-    /// The machine whose log has a damaged record, which compaction may delete before anyone reads
-    /// it.
-    private var spoilt: Host?
     private var successor: Host?
 
     init(run: SimulationRun) { self.run = run }
@@ -25,9 +22,10 @@ final class NodeReplacement {
     /// Whether a lost machine has not been replaced yet.
     var isUnderWay: Bool { lost != nil }
 
-    /// Whether a disk is lost, or will be once its damaged record is read, or lacks entries.
+    /// Whether a disk is lost, has damage, or lacks entries.
     var isDue: Bool {
-        lost != nil || spoilt?.log.isDamaged == true || run.rollbacks.lacking != nil
+        lost != nil
+            || run.hosts.contains { !$0.isLost && ($0.hasDamage || run.rollbacks.lacks($0)) }
     }
 
     /// Loses the machine's disk. Returns false if the cluster would lose its majority.
@@ -37,26 +35,31 @@ final class NodeReplacement {
         return true
     }
 
-    /// Flips a bit in an entry's record. False if there is none, or the cluster would lose its
-    /// majority.
-    func spoilRecord(of host: Host) -> Bool {
-        guard isDispensable(host), host.log.damageEntry(run.dice) else { return false }
-        spoilt = host
-        return true
+    /// Flips a bit in a frame of the log, or in a snapshot. False if there is none, or the cluster
+    /// could lose its majority.
+    func spoilFile(of host: Host) -> Bool {
+        guard isDispensable(host), !host.isLost else { return false }
+        return run.dice.chance(300) && host.damageSnapshot(run.dice)
+            || host.log.damageEntry(run.dice)
     }
 
-    /// Replaces a node that ended at a damaged record. Returns false if its log has no damage.
-    func found(_ host: Host) -> Bool {
-        guard host.log.isDamaged else { return false }
+    /// Replaces a node that does not repair its log, which must have a reason.
+    func refused(_ host: Host, _ refusal: SimulatedLog.Refusal) {
+        guard refusal.mayLackVote || run.mutant != nil else {
+            return run.invariants.fail(
+                "node \(host.id.rawValue) does not repair its log: \(refusal.reason)",
+                breaking: .damageIsRepaired
+            )
+        }
         host.meets(.flippedBit, in: run)
         replace(host)
-        return true
     }
 
-    /// Reads all logs, so that damage is found that no node came upon.
-    func scrub() {
-        guard let spoilt, spoilt.log.isDamaged else { return }
-        _ = found(spoilt)
+    /// After the faults, each member must find its damage and repair it.
+    func awaitRepairs() {
+        func isWhole() -> Bool { !run.members.contains { !$0.isLost && $0.hasDamage } }
+        guard !run.await(seconds: 120, isWhole) else { return }
+        run.invariants.fail("a damaged file stays", breaking: .damageIsRepaired)
     }
 
     private func isDispensable(_ host: Host) -> Bool {
@@ -78,7 +81,6 @@ final class NodeReplacement {
 
     private func replace(_ host: Host) {
         run.trace("the disk of node \(host.id.rawValue) is lost")
-        spoilt = nil
         lost = host
         host.isLost = true
         host.stop(.powerCut, in: run)

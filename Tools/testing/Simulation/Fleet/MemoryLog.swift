@@ -14,6 +14,7 @@ final class MemoryLog: DurableLog {
     let progress: UInt64 = 0
     let byteCount = 0
     let hasGarbage = false
+    let damage: LogDamage? = nil
 
     func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? { nil }
     func entryBytesMax() -> Int { .max }
@@ -22,6 +23,7 @@ final class MemoryLog: DurableLog {
     func compact(upTo index: LogIndex) { preconditionFailure("a fleet takes no snapshots") }
     func compact(upToCheckpoint index: LogIndex) { compact(upTo: index) }
     func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) { compact(upTo: .zero) }
+    func noteDamage(inSegment number: UInt64, reason: String) { preconditionFailure(reason) }
     func close() {}
 
     func write(_ write: LogWrite, wait: (any DiskWait)?) {

@@ -31,8 +31,12 @@ final class Host {
     var isStateFull = false
     /// The digest that it last reported, and where that began.
     var lastDigest: (since: UInt64, digest: UInt64)?
+    /// How often it has begun to hand over, because it kept pausing.
+    var pauseTransferCount = 0
     /// The disk is lost, so the machine never returns.
     var isLost = false
+    /// The snapshot in which a bit was flipped last.
+    private var damagedSnapshot: SnapshotManifest?
     /// Faults that wait for their occasion.
     var armed: Set<FaultKind> = []
 
@@ -86,15 +90,22 @@ final class Host {
         log.isFull = false
         log.isLow = false
         run.trace("node \(id.rawValue) starts; its log ends at \(log.contents.last.rawValue)")
+        let wasSuspect = log.isSuspect
         do {
-            try log.start(seed: run.dice.word())
+            try log.start(seed: run.dice.word()) { damaged throws(StoreError) in
+                let repair = try home.repair(of: damaged)
+                run.rollbacks.repaired(self, by: repair)
+                return repair
+            }
             let process = try NodeProcess(host: self, run: run)
             self.process = process
             run.votes.started(self, with: process.status)
             process.begin()
             run.network.started(id, in: run)
+        } catch let refusal as SimulatedLog.Refusal {
+            run.replacements.refused(self, refusal)
         } catch {
-            if Self.isDamage(error), run.replacements.found(self) { return }
+            if log.damage != nil, log.isDamaged, !wasSuspect { return restartToRepair(in: run) }
             run.invariants.fail(
                 "node \(id.rawValue) does not start: \(error)",
                 breaking: .crashRecovery
@@ -102,14 +113,37 @@ final class Host {
         }
     }
 
-    /// Whether the error is a damaged record.
-    static func isDamage(_ error: any Error) -> Bool {
-        switch error {
-        case ReplicaError.raft(.storage(.damaged)), RaftError.storage(.damaged),
-            LogStorageError.damaged, ReplicaError.log(.damaged), StoreError.damaged:
-            true
-        default: false
-        }
+    /// Has the next start verify the log, as a server does that needs a damaged entry.
+    func restartToRepair(in run: SimulationRun) {
+        run.trace("node \(id.rawValue) restarts to repair its log")
+        if isUp { stop(.processCrash, in: run) } else { home.keepState() }
+        log.isSuspect = true
+        run.bounce(self)
+    }
+
+    /// Flips a bit of a recorded snapshot that the state does not wait for.
+    /// - Returns: false if there is none.
+    func damageSnapshot(_ dice: Dice) -> Bool {
+        let needless = log.manifests.filter { $0.index <= volume.applied && isIntact($0) }
+        guard home.hasState, !needless.isEmpty else { return false }
+        let manifest = dice.chance(800) ? needless[needless.count - 1] : dice.pick(needless)
+        home.damage(manifest, dice)
+        damagedSnapshot = manifest
+        return true
+    }
+
+    /// Whether that snapshot is still there, or no intact one has taken its place.
+    var hasDamagedSnapshot: Bool {
+        guard let damaged = damagedSnapshot else { return false }
+        let isKept = (try? home.snapshots.has(damaged)) == true && !isIntact(damaged)
+        if !isKept, log.manifests.last.map(isIntact) == true { damagedSnapshot = nil }
+        return damagedSnapshot != nil
+    }
+
+    var hasDamage: Bool { log.isDamaged || hasDamagedSnapshot }
+
+    func isIntact(_ manifest: SnapshotManifest) -> Bool {
+        (try? home.snapshots.verify(manifest)) != nil
     }
 
     /// Ends the process. A pending write may have reached the disk or not.
@@ -138,7 +172,9 @@ final class Host {
         if end == .powerCut {
             hasPower = false
             // Now and then the state is damaged as well, and rebuilt.
-            if run.dice.chance(250), !log.reliesOnState, !volume.lacksNewestSnapshot {
+            if run.dice.chance(250), !log.reliesOnState, !volume.lacksNewestSnapshot,
+                !hasDamagedSnapshot
+            {
                 home.loseState()
             }
             home.keepState(losesUnflushed: run.dice.chance(700))

@@ -12,6 +12,8 @@ struct LogModel {
 
     var last: LogIndex { base.advanced(by: entries.count) }
 
+    var end: LogPosition { LogPosition(term: entries.last?.term ?? baseTerm, index: last) }
+
     init(memberships: [MembershipRecord]) { self.memberships = memberships }
 
     /// Reads a whole log.

@@ -441,7 +441,13 @@ extension NodeProcess: ReplicaSurroundings {
 
     // MARK: What has happened
 
-    func ticked(_ consensus: borrowing Consensus, next: MonotonicTime) { planTick(at: next) }
+    func ticked(_ consensus: borrowing Consensus, next: MonotonicTime) {
+        let status = consensus.status
+        storage.store.logMetadata.record(
+            host.log.committed(through: status.commit, in: status.term)
+        )
+        planTick(at: next)
+    }
 
     func wrote(_ write: LogWrite, isStored: Bool) {
         if !isStored { host.meets(.logDiskFull, in: run) }
@@ -469,6 +475,7 @@ extension NodeProcess: ReplicaSurroundings {
         switch notice {
         case .forgotten(let position): run.rollbacks.forgot(position, on: host)
         case .transferForSpace: run.tally.transfersForSpace += 1
+        case .transferForPauses: host.pauseTransferCount += 1
         case .memberLost, .behind, .quorumFull, .transferOutrun, .expiriesDelayed:
             run.trace("node \(host.id.rawValue): \(notice)")
         }

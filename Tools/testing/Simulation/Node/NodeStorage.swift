@@ -89,6 +89,26 @@ final class NodeStorage {
         return opened
     }
 
+    /// Plans the repair of a log as a server's start does.
+    func repair(of log: DamagedLog) throws(StoreError) -> LogRepair {
+        guard let current else { return try log.repair(behind: nil) }
+        let repair = try log.repair(behindStateIn: current, settings: Self.settings)
+        if repair.forgotten != nil { try AppliedMarker.remove(directory: current) }
+        return repair
+    }
+
+    var hasState: Bool { current != nil }
+
+    /// Flips a bit of a snapshot. The links to its file keep the old bytes.
+    func damage(_ manifest: SnapshotManifest, _ dice: Dice) {
+        do {
+            let path = snapshots.path(of: manifest)
+            var bytes = try File(path, .readOnly).read(at: 0, count: manifest.byteCount)
+            bytes[dice.number(0...(bytes.count - 1))] ^= 1 << dice.number(0...7)
+            try FileSystem.replace(path, with: bytes, in: snapshots.directory)
+        } catch { preconditionFailure("the simulator's own directory: \(error)") }
+    }
+
     /// A state that belongs to no node.
     func openEmpty() throws -> OpenState {
         let file = try ScratchFile.open(try makeDirectory())

@@ -19,6 +19,7 @@ final class ProcessSnapshots {
         var job = job
         switch job {
         case .flushHistory where run.mutant == .leavesHistoryUnsynced: return .done
+        case .check, .checkLog: if run.mutant == .overlooksDamage { return .complete }
         case .copy:
             if run.mutant == .losesOldRows { _ = worker.copier?.journal.take() }
             job = .copy(bytes: run.dice.number(1...max(1, checker.copiedBytes)))

@@ -163,11 +163,19 @@ final class ProcessStorage {
         }
     }
 
+    /// The checks for damage take no time either.
     private func stepSnapshots() -> MonotonicTime? {
-        snapshotWorker.step { job throws(SnapshotError) in
-            try host.volume.admit(job)
-            if job == .flushHistory { copiedAt = run.now }
-            return try snapshots.perform(job, by: snapshotWorker)
+        while true {
+            var isCheck = false
+            let end = snapshotWorker.step { job throws(SnapshotError) in
+                switch job {
+                case .check, .checkLog: isCheck = true
+                default: try host.volume.admit(job)
+                }
+                if job == .flushHistory { copiedAt = run.now }
+                return try snapshots.perform(job, by: snapshotWorker)
+            }
+            if !isCheck { return end }
         }
     }
 }

@@ -39,6 +39,7 @@ final class SimulatedDisk: LogDisk, LogReading {
     fileprivate struct Marker {
         var state = IntegrityMarker.State.open
         var lastWrite: UInt64?
+        var summary: LogSummary?
     }
 
     fileprivate struct Frame: Equatable {
@@ -115,10 +116,16 @@ final class SimulatedDisk: LogDisk, LogReading {
             state.random = SeededGenerator(seed: seed)
             state.faults.writesUntilCut = nil
             (state.hasRebooted, state.isCut, state.late) = (false, false, nil)
+            var reading = IntegrityMarker.Reading(
+                verdict: verdict,
+                state: marker.state,
+                lastWrite: marker.lastWrite
+            )
+            reading.summary = marker.summary
             return StoredLog(
                 records: state.image.records,
                 slots: state.image.slots,
-                marker: .init(verdict: verdict, state: marker.state, lastWrite: marker.lastWrite)
+                marker: reading
             )
         }
     }
@@ -138,6 +145,15 @@ final class SimulatedDisk: LogDisk, LogReading {
 
     /// The slot with a flipped bit.
     var damagedSlot: UInt32? { state.withLock { $0.image.flip?.frame.slot } }
+
+    /// Whether that bit may hide the last write: it is in that one, or in a segment's first frame.
+    var isEndDamaged: Bool {
+        state.withLock { state in
+            guard let frame = state.image.flip?.frame else { return false }
+            return frame == state.image.frames.last
+                || state.image.slots.contains { $0.place == frame.places.lowerBound }
+        }
+    }
 
     /// Flips a bit in a frame, often in the last. That one is spared if it spans sectors: its
     /// damage may look like an incomplete write, and then it is dropped.
@@ -176,6 +192,8 @@ final class SimulatedDisk: LogDisk, LogReading {
     }
 
     func dropCache() {}
+
+    func uncached() -> any LogReading { self }
 
     func write(_ bytes: RawSpan, at place: Int) throws(StoreError) {
         let places = place..<(place + bytes.byteCount)
@@ -310,11 +328,20 @@ final class SimulatedDisk: LogDisk, LogReading {
         }
     }
 
-    func mark(_ marked: IntegrityMarker.State, lastWrite: UInt64) {
+    func mark(_ marked: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary) {
+        let marker = Marker(state: marked, lastWrite: lastWrite, summary: summary)
+        write(marker, isFlushed: marked != .unsynced)
+    }
+
+    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) {
+        write(Marker(state: .open, lastWrite: lastWrite, summary: summary), isFlushed: isFlushed)
+    }
+
+    private func write(_ marker: Marker, isFlushed: Bool) {
         state.withLock { state in
             guard !state.isCut else { return }
-            state.syncedMarker = marked == .unsynced ? state.image.marker : nil
-            state.image.marker = Marker(state: marked, lastWrite: lastWrite)
+            state.syncedMarker = isFlushed ? nil : state.syncedMarker ?? state.image.marker
+            state.image.marker = marker
         }
     }
 }

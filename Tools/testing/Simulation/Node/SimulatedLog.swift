@@ -19,7 +19,16 @@ final class SimulatedLog: NodeLog {
         let description: String
     }
 
+    /// A damaged log is not repaired.
+    struct Refusal: Error {
+        let reason: StoreError
+        /// Whether a power cut and the damage together may have taken the term and the vote.
+        let mayLackVote: Bool
+    }
+
     private(set) var contents: LogModel
+    /// Stands for the server's `SuspectMarker`.
+    var isSuspect = false
     private let mutant: Mutant?
     private var disk: SimulatedDisk
     /// The log of the last process, which may have ended.
@@ -71,8 +80,13 @@ final class SimulatedLog: NodeLog {
         _ disk: SimulatedDisk,
         seed: UInt64
     ) throws(StoreError) -> WriteAheadLog {
-        let stored = disk.attach(seed: seed)
-        return try WriteAheadLog.open(stored, reading: disk, applied: nil, settings: settings) {
+        try open(disk, disk.attach(seed: seed))
+    }
+
+    private static func open(_ disk: SimulatedDisk, _ stored: StoredLog) throws(StoreError)
+        -> WriteAheadLog
+    {
+        try WriteAheadLog.open(stored, reading: disk, applied: nil, settings: settings) {
             () throws(StoreError) -> any LogDisk in disk
         }
     }
@@ -153,6 +167,7 @@ final class SimulatedLog: NodeLog {
     var progress: UInt64 { log.progress }
     var byteCount: Int { log.byteCount }
     var hasGarbage: Bool { log.hasGarbage }
+    var damage: LogDamage? { log.damage }
     var room: Room { isLow && !isFull ? .low(Self.lowText) : log.room }
 
     private static let lowText = "the simulated disk is full"
@@ -230,6 +245,10 @@ final class SimulatedLog: NodeLog {
         follow()
     }
 
+    func noteDamage(inSegment number: UInt64, reason: String) {
+        log.noteDamage(inSegment: number, reason: reason)
+    }
+
     func close() throws(StoreError) {
         try log.close()
         follow()
@@ -264,12 +283,57 @@ final class SimulatedLog: NodeLog {
     }
 
     /// Recovers the log for the next process.
-    func start(seed: UInt64) throws {
-        let opened = try Self.open(disk, seed: seed)
-        try compare(opened)
+    /// - Parameter plan: decides the repair of a damaged log.
+    func start(
+        seed: UInt64,
+        plan: (DamagedLog) throws(StoreError) -> LogRepair = { log throws(StoreError) in
+            try log.repair(behind: nil)
+        }
+    ) throws {
+        var stored = disk.attach(seed: seed)
+        stored.isSuspect = exchange(&isSuspect, with: false)
+        let wasDamaged = isDamaged
+        let opened: WriteAheadLog
+        switch Result(catching: { () throws(StoreError) in try Self.open(disk, stored) }) {
+        case .success(let log):
+            opened = log
+            // A start need not read the damaged entries, but the comparison does.
+            try compare(
+                wasDamaged ? Self.open(SimulatedDisk(disk.image, mutant: nil), seed: 0) : log
+            )
+        case .failure(let error):
+            guard case .damaged = error, wasDamaged else { throw error }
+            opened = try repair(stored, seed: seed, by: plan)
+        }
         log = opened
         isOpen = true
         try spoilAtRestart()
+    }
+
+    /// The new log must have all acknowledged entries after the state, or know that it lacks them.
+    private func repair(
+        _ stored: StoredLog,
+        seed: UInt64,
+        by plan: (DamagedLog) throws(StoreError) -> LogRepair
+    )
+        throws -> WriteAheadLog
+    {
+        let repair: LogRepair
+        do throws(StoreError) {
+            repair = try plan(DamagedLog(stored, reading: disk, applied: nil))
+        } catch {
+            let isCut = stored.marker.state == .open && stored.marker.verdict != .sameBoot
+            throw Refusal(reason: error, mayLackVote: isCut && disk.isEndDamaged)
+        }
+        try repair.write(to: disk, of: stored, settings: Self.settings)
+        let opened = try Self.open(disk, seed: seed)
+        checkpointed = max(checkpointed, repair.base.index)
+        if let forgotten = repair.forgotten, forgotten >= contents.end {
+            contents.entries.removeAll { $0.index > repair.lastIndex }
+            contents.memberships.removeAll { $0.index > repair.lastIndex }
+        }
+        try compare(opened)
+        return opened
     }
 
     private func compare(_ recovered: WriteAheadLog) throws {

@@ -123,6 +123,11 @@ final class SimulatedVolume: SnapshotVolume {
         if byteCount > 0, byteCount <= historyBytes { historyBytes -= byteCount }
     }
 
+    /// The simulated log has no file to copy, and a damaged snapshot takes no room.
+    func keepDamagedLog(leaving bytes: Int) {}
+
+    func dropDamagedFiles() -> Bool { false }
+
     /// Whether a state fits that is made from the leader's snapshot.
     func hasRoomForState(at index: LogIndex, in room: GrantedRoom) -> Bool {
         recount() - room.leftFreeBytes(by: .installation) >= stateBytes(at: index)

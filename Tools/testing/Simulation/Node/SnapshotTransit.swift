@@ -58,6 +58,8 @@ enum SnapshotTransit {
     struct Held {
         var manifest: SnapshotManifest
         var path: String
+        /// False if a fault has damaged the file, which the follower then refuses.
+        var isIntact = true
     }
 
     /// Keeps the snapshot's file readable; nil if the sender no longer has the snapshot.
@@ -71,7 +73,9 @@ enum SnapshotTransit {
             guard let manifest = all.first(where: { $0.descriptor == transfer.snapshot }) else {
                 return nil
             }
-            return Held(manifest: manifest, path: try source.home.hold(manifest))
+            var held = Held(manifest: manifest, path: try source.home.hold(manifest))
+            if source.hasDamagedSnapshot { held.isIntact = source.isIntact(manifest) }
+            return held
         } catch {
             run.invariants.fail("a snapshot of node \(source.id.rawValue): \(error)")
             return nil
@@ -82,6 +86,10 @@ enum SnapshotTransit {
         -> SnapshotManifest?
     {
         do {
+            guard held.isIntact else {
+                try FileManager.default.removeItem(atPath: held.path)
+                return nil
+            }
             let snapshots = target.home.snapshots
             let incoming = snapshots.incomingPath
             try FileSystem.remove(incoming)

@@ -135,7 +135,7 @@ package final class ProtectionRun {
 
     private func judge() {
         cluster.pass(until: cluster.now + 3 * Self.second)
-        cluster.replacements.scrub()
+        cluster.replacements.awaitRepairs()
         _ = cluster.await(seconds: 300) { !cluster.replacements.isUnderWay }
         for host in cluster.hosts { configure(host, as: .off) }
         expectEverywhere([403], or: "a server without settings does not deny") {}

@@ -202,7 +202,7 @@ package final class RestoreRun {
 
     private func judge() {
         cluster.pass(until: cluster.now + 3 * Self.second)
-        cluster.replacements.scrub()
+        cluster.replacements.awaitRepairs()
         let isQuiet = cluster.await(seconds: 300) {
             !cluster.replacements.isUnderWay && operators.allSatisfy(\.isIdle) && !hasStaging
         }

@@ -23,6 +23,8 @@ enum Scenario {
     case lateUpgrade
     case oldNodeJoins
     case busyMembers
+    case limpingMembers
+    case damagedLogs
 
     func adjust(_ settings: inout TrialSettings) {
         settings.nodeCount = 3
@@ -43,7 +45,7 @@ enum Scenario {
         settings.raft.isPreVoteEnabled = self != .staleCandidate
         // Each entry travels alone, so that those of older terms can arrive without the others.
         if self == .entryOfOldTerm { settings.raft.appendBytesMax = 1 }
-        if self == .busyMembers {
+        if self == .busyMembers || self == .limpingMembers {
             // Only one server is ill, and a slow write stops a node as late as it stops a server.
             (settings.slowApplyPermille, settings.reliefPermille) = (0, 1_000)
             settings.raft.storageStallTicks = 2 * settings.raft.electionTicks
@@ -67,6 +69,8 @@ enum Scenario {
         case .lateUpgrade: cluster.upgradeLate()
         case .oldNodeJoins: cluster.joinWithOldVersion()
         case .busyMembers: cluster.keepMembersBusy()
+        case .limpingMembers: cluster.keepMembersLimping()
+        case .damagedLogs: cluster.damageLogs()
         }
         cluster.finish()
     }
@@ -87,6 +91,8 @@ extension Mutant {
         case .trustsOldMatch: .olderDisk
         case .forgetsItsLoss: .olderDiskVotes
         case .leadsWhenFull: .fullLeader
+        case .leadsWhenPausing: .limpingMembers
+        case .forgetsDamage: .damagedLogs
         case .raisesTooEarly, .appliesOwnLevel, .comparesAcrossLevels: .lateUpgrade
         case .sendsNewerSnapshots: .oldNodeJoins
         case .overlooksBusyLoop, .hidesBusyFollower, .claimsNoLeases, .staysBusy,

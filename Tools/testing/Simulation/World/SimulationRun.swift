@@ -36,6 +36,8 @@ package final class SimulationRun {
     var lastClockJump = Int64.min
     /// The faults are over.
     var isCalm = false
+    /// Whether a scenario has rightly left the cluster without a leader for good.
+    var isStopped = false
     /// When every member had served a write after the faults.
     private(set) var recoveredAt: Int64?
     /// Receives a line for each event that helps to analyse a failure.
@@ -166,7 +168,9 @@ package final class SimulationRun {
 
     /// A process ended with an error. Only a disk fault is a valid reason.
     func ended(_ host: Host, by error: ReplicaError) {
-        if Host.isDamage(error), replacements.found(host) { return }
+        if case .raft(.storage(.damaged)) = error, host.log.isDamaged {
+            return host.restartToRepair(in: self)
+        }
         if case .log(.fsyncFailed) = error {
             host.meets(.diskError, in: self)
             host.stop(dice.chance(500) ? .powerCut : .processCrash, in: self)
@@ -198,14 +202,7 @@ package final class SimulationRun {
         streams.begin()
         for host in hosts { host.start(in: self) }
         scenario?.play(in: self)
-        clients.begin()
-        injector.begin()
-        planLogChecks()
-        pass(until: settings.faultyMicroseconds)
-        injector.end()
-        isCalm = true
-        upgrade.finish()
-        recover()
+        if !isStopped { serve() }
         tally.seeds = 1
         tally.microseconds = now
         tally.events = schedule.count
@@ -215,6 +212,17 @@ package final class SimulationRun {
             digest: schedule.digest,
             tally: tally
         )
+    }
+
+    private func serve() {
+        clients.begin()
+        injector.begin()
+        planLogChecks()
+        pass(until: settings.faultyMicroseconds)
+        injector.end()
+        isCalm = true
+        upgrade.finish()
+        recover()
     }
 
     func pass(until end: Int64) {
@@ -242,7 +250,7 @@ package final class SimulationRun {
     /// Without faults, the cluster must serve on every node again, and all must agree.
     private func recover() {
         pass(until: now + 3_000_000)
-        replacements.scrub()
+        replacements.awaitRepairs()
         if !await(seconds: 120, { !replacements.isUnderWay }) {
             invariants.fail("no successor of a lost node: \(statusText)")
         }

@@ -1,0 +1,64 @@
+import Backup
+import NodeStore
+import Platform
+import Raft
+import RaftStore
+import StateMachine
+
+extension Storage {
+    /// Opens the log, and repairs it first if it is damaged.
+    /// - Throws: the damage, with the reason why it cannot be repaired.
+    static func openLog(
+        in directory: DataDirectory,
+        applied: inout AppliedPosition?,
+        repairs: RepairReports
+    ) throws(StoreError) -> (log: WriteAheadLog, isRepaired: Bool) {
+        do { return (try WriteAheadLog.open(directory.logPath, applied: applied), false) } catch {
+            guard case .damaged(let path, let damage) = error else { throw error }
+            let reason = damage.map(\.description).joined(separator: "; ")
+            do throws(StoreError) {
+                if try repairLog(in: directory, applied: applied) { applied = nil }
+            } catch {
+                // Damage to the log's table is found a second time.
+                if case .damaged(_, damage) = error { throw error }
+                throw .damaged(
+                    path: path,
+                    damage + [Damage(.record, "no repair is possible: \(error)")]
+                )
+            }
+            repairs.add(.log, reason: reason)
+        }
+        return (try WriteAheadLog.open(directory.logPath, applied: applied), true)
+    }
+
+    /// A crash at any step leaves a log that is repaired, or that the next start repairs.
+    /// - Returns: whether the new log lacks entries, which the other members must send.
+    private static func repairLog(in directory: DataDirectory, applied: AppliedPosition?)
+        throws(StoreError) -> Bool
+    {
+        let log = try DamagedLog(in: directory.logPath, applied: applied)
+        var settings = StateSettings.ofStateMachine
+        settings.owner = log.identity.clusterID
+        let repair = try log.repair(behindStateIn: directory.statePath, settings: settings)
+        let isKept: Bool
+        do {
+            isKept = try DamagedLogCopy(directory: directory.logPath).write(
+                leaving: repair.entryBytes
+            )
+        } catch {
+            throw .system("\(error)")
+        }
+        guard var forgotten = repair.forgotten else {
+            try log.perform(repair, in: directory.logPath)
+            return false
+        }
+        // The other members may have lost these entries too.
+        guard isKept else { throw .system("the disk has no room for a copy of the log") }
+        let marker = ForgottenMarker(directory: directory.path)
+        if case .position(let earlier) = try marker.read() { forgotten = max(forgotten, earlier) }
+        try marker.write(forgotten)
+        try AppliedMarker.remove(directory: directory.statePath)
+        try log.perform(repair, in: directory.logPath)
+        return true
+    }
+}
