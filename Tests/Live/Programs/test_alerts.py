@@ -15,6 +15,8 @@ from harness.cluster import Cluster, make_leader
 from harness.jute import Session
 from harness.prometheus import PROGRAMS, RULES, Prometheus
 from harness.servers import SHARE, http_get
+from harness.state_files import overwrite
+from harness.common import state_damage
 from harness.common.behind import LARGE, write
 from harness.common.disk_full import take_every_block
 from harness.common.divergence import fill, spoil, wait_until_level, write_many
@@ -188,6 +190,15 @@ def test_folders_that_are_lost_and_a_certificate_that_ends(watch, tmp_path):
     prometheus.wait_for_alert("RoostBackupOld", node)
     prometheus.wait_for_alert("RoostBackupBehind", node)
     prometheus.wait_for_alert("RoostSnapshotsFail", node)
+
+
+def test_a_damaged_log(watch):
+    cluster, prometheus = watch(1)
+    [node] = cluster.nodes
+    log = node.data / "wal/data.mdb"
+    state_damage.write(node)
+    overwrite(log, log.read_bytes().index(state_damage.GOOD), b"?")
+    prometheus.wait_for_alert("RoostFilesDamaged", node)
 
 
 def test_an_address_that_leads_to_another_cluster(watch):

@@ -159,6 +159,13 @@ groups:
           summary: "{{ $labels.instance }} loses history"
           description: Its disk is short of space, or fails. Its log says which.
 
+      - alert: RoostFilesDamaged
+        expr: roost_disk_recent_repairs > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged files in {{ $labels.directory }}"
+          description: It repairs them by itself. Check that disk, and delete the file "repairs" in the data directory.
+
       - alert: RoostSnapshotsFail
         expr: increase(roost_snapshot_failed_total[5m]) > 0
         for: 10m
