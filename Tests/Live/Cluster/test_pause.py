@@ -4,6 +4,7 @@ After six seconds of it half of the sessions that went on pinging were ended: th
 its clock.
 """
 
+import contextlib
 import threading
 
 import pytest
@@ -54,3 +55,41 @@ def test_sessions_that_ping_outlive_the_servers_own_pause(launch):
         except (Closed, OSError):
             return False
     assert sum(map(lives, sessions)) == SESSIONS
+
+
+@contextlib.contextmanager
+def limping(server):
+    """It runs for 0.8 s at a time. Its pauses grow to 0.7 s, so that the followers' election timeouts grow with them."""
+    until = threading.Event()
+
+    def limp():
+        seconds = 0.3
+        while not until.wait(0.8):
+            server.pause()
+            until.wait(seconds)
+            server.go_on()
+            seconds = min(0.7, seconds + 0.1)
+    thread = threading.Thread(target=limp)
+    thread.start()
+    try:
+        yield
+    finally:
+        until.set()
+        thread.join()
+
+
+def test_the_running_time_between_pauses_ends_a_dead_session(launch):
+    server = launch()
+    with limping(server):
+        gone = Session(server.zookeeper, timeout=2 * TIMEOUT_SECONDS * 1000)
+        observer = Session(server.zookeeper, timeout=2 * TIMEOUT_SECONDS * 1000)
+        gone.create("/lock", flags=1)
+        gone.abandon()
+        eventually(lambda: not observer.exists("/lock"), 60, "the lock is free")
+
+
+def test_a_leader_that_keeps_pausing_gives_up_its_role(cluster):
+    three = cluster()
+    leader, well = three.leader(), three.followers()[0]
+    with limping(leader):
+        eventually(lambda: well.leader() not in ("", leader.peer), 60, "another server leads")

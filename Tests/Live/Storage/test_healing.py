@@ -1,0 +1,177 @@
+"""A log or a snapshot is damaged, at a running or a stopped server, which repairs it without an operator."""
+
+import json
+import os
+
+import pytest
+
+from harness.cluster import roost
+from harness.common.roost_log import lines, roost_log
+from harness.common.state_damage import VALUES, write, write_until
+from harness.load import consul_connection, get_raw
+from harness.servers import http_get
+from harness.state_files import overwrite
+from harness.waiting import eventually
+
+pytestmark = pytest.mark.roost_only
+
+SMALL_SNAPSHOTS = ["--snapshot-log-megabytes=1"]
+LATER = {"later": b"written-after-the-checkpoint", "last": b"the-last-write"}
+
+
+def flip(path, place):
+    overwrite(path, place, bytes([path.read_bytes()[place] ^ 1]))
+
+
+def damage_entry(server, value=VALUES["marked"]):
+    log = server.data / "wal/data.mdb"
+    flip(log, log.read_bytes().index(value))
+
+
+def newest_snapshot(server):
+    manifests = (server.data / "snapshots").glob("*.manifest")
+    return max(manifests, key=lambda path: int(path.name.split("-")[0])).with_suffix(".mdb")
+
+
+def has_values(server, values=VALUES):
+    connection = consul_connection(server.http, 30)
+    return all(get_raw(connection, key) == value for key, value in values.items())
+
+
+def problems(server):
+    found = json.loads(http_get(f"{server.http}/v1/roost/overview", 10)[1])["Problems"]
+    return [problem["Text"] for problem in found if problem["Kind"] == "files-damaged"]
+
+
+def has_dropped_log(server):
+    return lines(server, "status")[0]["firstIndex"] > 1
+
+
+def test_an_idle_server_finds_damage_in_its_log_and_says_so(launch):
+    server = write(launch())
+    damage_entry(server)
+    eventually(lambda: "created snapshot" in server.log(), 60, "a snapshot replaces the entry")
+    eventually(lambda: has_dropped_log(server), 20, "the entry is dropped")
+    assert "restarting" not in server.log() and (server.data / "wal.damaged").exists()
+    [text] = eventually(lambda: problems(server), 20, "the status has it")
+    assert f"n1 has found damaged files in {server.data}/wal" in text
+    metrics = http_get(f"{server.http}/v1/agent/metrics?format=prometheus", 10)[1].decode().splitlines()
+    [line] = [line for line in metrics if line.startswith("roost_disk_recent_repairs") and f"{server.data}/wal" in line]
+    assert float(line.split()[-1]) == 1
+
+    (server.data / "repairs").unlink()
+    eventually(lambda: not problems(server), 20, "the operator has dealt with it")
+    server.kill()
+    roost_log(server, "verify", "--replay")
+    assert has_values(server.start())
+
+
+def test_a_start_drops_what_the_state_covers_and_keeps_later_writes(launch):
+    server = write(launch())
+    assert server.stop() == 0
+    write(server.start(), LATER).kill()
+    damage_entry(server)
+    assert has_values(server.start(), VALUES | LATER)
+    assert "the log is damaged, and this server repairs it" in server.log()
+    eventually(lambda: "created snapshot" in server.log(), 20, "the data has a second copy again")
+    assert server.stop() == 0
+    roost_log(server, "verify", "--replay")
+
+
+def test_a_single_server_stops_rather_than_lose_a_write(launch):
+    server = write(launch(), LATER)
+    server.kill()
+    damage_entry(server, LATER["later"])
+    before = (server.data / "wal/data.mdb").read_bytes()
+    server.spawn()
+    assert server.process.wait(30) != 0
+    assert "no repair is possible" in server.log()
+    assert (server.data / "wal/data.mdb").read_bytes() == before
+
+
+def test_a_log_that_is_cut_under_a_running_server_costs_no_write(launch):
+    server = write(launch())
+    log = server.data / "wal/data.mdb"
+    os.truncate(log, log.read_bytes().index(VALUES["marked"]))
+    eventually(lambda: list(server.data.glob("snapshots/*.manifest")), 60, "a snapshot comes before any write")
+    server.kill()
+    [snapshot] = server.data.glob("snapshots/*.mdb")
+    assert all(value in snapshot.read_bytes() for value in VALUES.values())
+
+
+def test_a_stopped_server_whose_log_lacks_its_end_starts(launch):
+    server = write(launch())
+    assert server.stop() == 0
+    log = server.data / "wal/data.mdb"
+    os.truncate(log, log.stat().st_size - 4096)
+    assert has_values(server.start())
+    assert server.stop() == 0
+    roost_log(server, "verify", "--replay")
+
+
+def test_a_repair_keeps_what_precedes_the_damage_and_recover_tells_of_the_rest(cluster):
+    three = cluster()
+    victim = three.followers()[0]
+    write(write(three.leader()), LATER)
+    eventually(lambda: victim.index("last"), 20, "it has applied the writes")
+    for node in three.nodes:
+        node.kill()
+    damage_entry(victim, LATER["later"])
+    victim.spawn()
+    eventually(lambda: "this server repairs it" in victim.log(), 20, "it has dropped entries")
+    eventually(lambda: http_get(f"{victim.http}/v1/status/leader")[0] == 200, 20, "it has opened the new log")
+    victim.kill()
+    target = victim.data.with_name("recovered")
+    assert "acknowledged entries are lost" in roost_log(victim, "recover", "--into", target, "--yes").stdout
+    assert any(VALUES["marked"] in path.read_bytes() for path in target.rglob("*.mdb"))
+
+
+@pytest.mark.parametrize("key", LATER)
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_member_fetches_the_entries_that_its_state_lacks(cluster, role, key):
+    three = cluster()
+    leader = three.leader()
+    victim = leader if role == "leader" else three.followers()[0]
+    write(write(leader), LATER)
+    eventually(lambda: victim.index("last"), 20, "it has applied the writes")
+    victim.kill()
+    damage_entry(victim, LATER[key])
+    victim.start()
+    eventually(victim.is_ready, 30, "it has the entries again")
+    assert "the log is damaged, and this server repairs it" in victim.log()
+    next(node for node in three.nodes if node is not victim).kill()
+    three.leader()
+    assert has_values(victim, VALUES | LATER)
+
+
+@pytest.mark.parametrize("file", ["log", "snapshot"])
+def test_damage_at_the_leader_does_not_stop_a_rebuild(cluster, file):
+    three = cluster(arguments=SMALL_SNAPSHOTS if file == "snapshot" else [])
+    leader, lost = write(three.leader()), three.followers()[0]
+    if file == "snapshot":
+        # The log keeps its last entries until it has 64 MiB.
+        write_until(leader, lambda: has_dropped_log(leader), "a new member needs a snapshot")
+        flip(newest_snapshot(leader), 20_000)
+    else:
+        damage_entry(leader)
+    lost.wipe()
+    lost.spawn()
+    lost.wait_until_serving(90)
+    three.wait_for_voters(*three.nodes)
+    assert has_values(lost) and "restarting" not in leader.log()
+    assert f"{leader.name} has found damaged files" in roost(lost, "status")[1]
+
+
+def test_a_disk_that_damages_files_again_and_again_is_given_up(launch):
+    server = launch()
+    for number in range(9):
+        value = b"the-value-of-round-%d" % number
+        assert write(server, {"round": value}).stop() == 0
+        damage_entry(server, value)
+        server.spawn()
+        if number < 8:
+            server.wait_until_serving()
+    assert server.process.wait(30) != 0
+    assert "has damaged files 9 times within a day" in server.log()
+    (server.data / "repairs").unlink()
+    assert has_values(server.start(), {"round": value})
