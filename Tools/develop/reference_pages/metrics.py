@@ -24,7 +24,7 @@ WAIT_SECONDS = 120
 TOKEN = str(uuid.uuid4())
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 # Labels whose values depend on the cluster or its clients, and so are not listed.
-OPEN_LABELS = {"peer", "datacenter", "method", "path", "port", "op", "limit", "limit_type", "mode"}
+OPEN_LABELS = {"peer", "datacenter", "method", "path", "port", "op", "limit", "limit_type", "mode", "directory"}
 # The tables of a server's metrics; a name goes to the first that has its prefix.
 SERVER_TABLES = {
     "peers": ("roost_raft_peer_",),
