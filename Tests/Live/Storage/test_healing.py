@@ -99,14 +99,15 @@ def test_a_log_that_is_cut_under_a_running_server_costs_no_write(launch):
     assert all(value in snapshot.read_bytes() for value in VALUES.values())
 
 
-def test_a_stopped_server_whose_log_lacks_its_end_starts(launch):
+def test_a_start_leaves_a_log_that_lacks_its_end_unchanged(launch):
     server = write(launch())
     assert server.stop() == 0
     log = server.data / "wal/data.mdb"
     os.truncate(log, log.stat().st_size - 4096)
-    assert has_values(server.start())
-    assert server.stop() == 0
-    roost_log(server, "verify", "--replay")
+    before = log.read_bytes()
+    server.spawn()
+    assert server.process.wait(30) != 0
+    assert "beyond the" in server.log() and log.read_bytes() == before
 
 
 def test_a_repair_keeps_what_precedes_the_damage_and_recover_tells_of_the_rest(cluster):

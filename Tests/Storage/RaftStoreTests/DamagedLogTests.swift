@@ -142,18 +142,6 @@ import Testing
         #expect(try HeldEntries(log) == HeldEntries(first: 5, []))
     }
 
-    @Test(arguments: [false, true])
-    func `a file that has lost its end may have lost writes, unless it was closed`(closes: Bool)
-        throws
-    {
-        _ = try store(Self.writes(), closes: closes)
-        let end = try LogTableContents.read("\(path)/data.mdb").slots.map(\.end).max() ?? 0
-        try File("\(path)/data.mdb", .readWrite).truncate(to: end - DiskUnits.blockBytes)
-        let (log, forgotten) = try repair(behind: position(1))
-        #expect(forgotten == (closes ? nil : position(0, term: 2)))
-        #expect(try log.lastIndex() == LogIndex(4))
-    }
-
     @Test func `a summary with a changed digit is not used`() throws {
         let summary = LogSummary(LogCommit(), memberships: [Self.three])
         #expect(LogSummary(text: summary.text[...]) == summary)

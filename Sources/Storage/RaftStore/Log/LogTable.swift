@@ -131,24 +131,16 @@ struct LogTableContents {
 
     /// Reads the table as of the newest commit, and throws at any damage.
     static func read(_ path: String) throws(StoreError) -> LogTableContents {
-        let found = try readAllowingCut(path)
-        guard let cut = try found.cutSlot(in: path) else { return found }
-        throw .damaged(path: path, [Damage(.page, "slot \(cut.key) ends beyond the file")])
-    }
-
-    /// As `read`, but the file may end within the slots.
-    static func readAllowingCut(_ path: String) throws(StoreError) -> LogTableContents {
         let (metas, torn) = try PageFile.metas(path)
         guard let newest = metas.first, torn.isEmpty else { throw .damaged(path: path, torn) }
         let found = LogTableContents(path, newest)
         guard found.damage.isEmpty else { throw .damaged(path: path, found.damage) }
-        return found
-    }
-
-    func cutSlot(in path: String) throws(StoreError) -> Slot? {
         let fileBytes: Int
         do { fileBytes = try FileSystem.status(path).size } catch { throw StoreError(error) }
-        return slots.first { $0.end > fileBytes }
+        if let cut = found.slots.first(where: { $0.end > fileBytes }) {
+            throw .damaged(path: path, [Damage(.page, "slot \(cut.key) ends beyond the file")])
+        }
+        return found
     }
 
     /// - Parameter meta: the commit to read.

@@ -21,13 +21,9 @@ package struct DamagedLog {
     private let isEndIntact: Bool
 
     /// - Parameter applied: the last entry that was applied, if that is known.
-    /// - Parameter isCut: whether the file has lost its end, and with it perhaps the last writes.
-    package init(
-        _ stored: StoredLog,
-        reading: any LogReading,
-        applied: AppliedPosition?,
-        isCut: Bool = false
-    ) throws(StoreError) {
+    package init(_ stored: StoredLog, reading: any LogReading, applied: AppliedPosition?)
+        throws(StoreError)
+    {
         let contents = try LogContents(LogCommit(), stored.records, path: reading.path)
         guard let identity = contents.identity, contents.damage.isEmpty,
             Slot.flaw(of: stored.slots) == nil
@@ -40,11 +36,7 @@ package struct DamagedLog {
             guard !error.damage.isEmpty else { throw error }
         }
         let evidence = LogEvidence(marker: stored.marker, applied: applied)
-        if isCut {
-            isEndIntact = loaded.map { evidence.endsWith($0.segments.commit) } == true
-        } else {
-            isEndIntact = try loaded?.hasIntactEnd(in: file, by: evidence) == true
-        }
+        isEndIntact = try loaded?.hasIntactEnd(in: file, by: evidence) == true
         (self.identity, self.stored, self.file) = (identity, stored, file)
         segments = loaded?.segments
     }
@@ -182,17 +174,16 @@ extension DamagedLog {
     package init(in directory: String, applied: AppliedPosition?) throws(StoreError) {
         let path = "\(directory)/data.mdb"
         guard try !LogTableContents.isFirstFormat(path) else { throw .database("it has format 1") }
-        let table = try LogTableContents.readAllowingCut(path)
+        let table = try LogTableContents.read(path)
         let marker = try IntegrityMarker(directory: directory).read()
         let stored = StoredLog(records: table.records, slots: table.slots, marker: marker)
-        let isCut = try table.cutSlot(in: path) != nil
-        try self.init(stored, reading: LogFileReader(path), applied: applied, isCut: isCut)
+        try self.init(stored, reading: LogFileReader(path), applied: applied)
     }
 
     package func perform(_ repair: LogRepair, in directory: String, settings: LogSettings = .init())
         throws(StoreError)
     {
-        let table = try LogTableContents.readAllowingCut(file.path)
+        let table = try LogTableContents.read(file.path)
         let marker = IntegrityMarker(directory: directory)
         let disk = try WriteAheadLog.openFile(table, marker: marker, settings)
         try repair.write(to: disk, of: stored, settings: settings)
