@@ -236,17 +236,24 @@ package struct OpenedStore {
 
 extension DamagedLog {
     /// Verifies the state, and plans a log that begins behind it.
-    package func repair(behindStateIn path: String, settings: StateSettings) throws(StoreError)
-        -> LogRepair
+    package func repair(behindStateIn path: String, snapshots: String, settings: StateSettings)
+        throws(StoreError) -> LogRepair
     {
-        guard let row = try StateDirectory.verifiedSummary(in: path, settings: settings) else {
-            return try repair(behind: nil)
+        var state: LogPosition?
+        if let row = try StateDirectory.verifiedSummary(in: path, settings: settings) {
+            let summary: StateSummary
+            do { summary = try StateSummary(decoding: row.rawSpan) } catch {
+                throw .database("\(path): \(error)")
+            }
+            let index = LogIndex(summary.appliedIndex)
+            state = LogPosition(term: Term(summary.appliedTerm), index: index)
         }
-        let summary: StateSummary
-        do { summary = try StateSummary(decoding: row.rawSpan) } catch {
-            throw .database("\(path): \(error)")
+        return try repair(behind: state) { () throws(StoreError) in
+            do throws(SnapshotError) {
+                return try SnapshotStore(directory: snapshots).newestVerified().map {
+                    LogPosition(term: $0.term, index: $0.index)
+                }
+            } catch { throw StoreError(error) }
         }
-        let index = LogIndex(summary.appliedIndex)
-        return try repair(behind: LogPosition(term: Term(summary.appliedTerm), index: index))
     }
 }

@@ -111,8 +111,7 @@ import Testing
         }
     }
 
-    @Test func `a lost last write keeps its vote, and makes the node wait for a later term`() throws
-    {
+    @Test func `a lost last write keeps its vote`() throws {
         var vote = write([], term: 2)
         vote.hardState.vote = NodeID(3)
         let places = try store(Self.writes() + [vote])
@@ -120,14 +119,71 @@ import Testing
         try File("\(path)/data.mdb", .readWrite).write(zeros.rawSpan, at: places[4].lowerBound)
         let (log, forgotten) = try repair(behind: position(4))
         #expect(log.hardState.term == Term(2) && log.hardState.vote == NodeID(3))
-        #expect(forgotten == position(0, term: 3))
+        #expect(forgotten == nil)
+    }
+
+    @Test(arguments: [0, 100, 4_096, 8_192 + 300, 1 << 20])
+    func `a truncated file is replaced, and its end is known`(byteCount: Int) throws {
+        _ = try store(Self.writes())
+        try File("\(path)/data.mdb", .readWrite).truncate(to: byteCount)
+        let (log, forgotten) = try repair(behind: nil)
+        #expect(log.identity == Sample.identity && log.hardState.vote == NodeID(1))
+        #expect(try forgotten == position(4) || log.lastIndex() == LogIndex(4))
+    }
+
+    @Test func `a single server loses nothing by damage to any of LMDB's pages`() throws {
+        _ = try store(Self.writes(isCluster: false))
+        let file = "\(path)/data.mdb"
+        let (table, kept) = (try LogTableContents.read(file), "\(directory.path)/kept")
+        let summary = try IntegrityMarker(directory: path).read().summary
+        try FileSystem.copy(file, to: kept)
+        let pages = [0, 1, table.meta.main.root, table.meta.free.root].map(Int.init)
+        let places = pages.map { $0 * table.meta.pageBytes }
+        for place in places + [table.slots[0].place - PageBytes.headerBytes] {
+            try FileSystem.remove(file)
+            try FileSystem.copy(kept, to: file)
+            try IntegrityMarker(directory: path).mark(.open, summary: summary)
+            try flip(place)
+            let (log, forgotten) = try repair(behind: nil)
+            #expect(try forgotten == nil && log.lastIndex() == LogIndex(4), "byte \(place)")
+        }
+    }
+
+    /// The file was truncated under a running server, which took a snapshot and went on.
+    @Test func `writes behind a hole are kept if a snapshot covers the hole`() throws {
+        let places = try store(Self.writes(isCluster: false))
+        let zeros = [UInt8](repeating: 0, count: places[1].upperBound)
+        try File("\(path)/data.mdb", .readWrite).write(zeros.rawSpan, at: 0)
+        #expect(refusal(behind: nil).contains("no quorum"))
+        let repair = try DamagedLog(in: path, applied: nil).repair(behind: nil) { position(2) }
+        #expect(repair.base == position(2) && repair.lastIndex == LogIndex(4))
+        #expect(repair.forgotten == nil)
+    }
+
+    @Test func `after a power cut a truncated file may lack a vote`() throws {
+        let places = try store(Self.writes())
+        try cutPower()
+        try File("\(path)/data.mdb", .readWrite).truncate(to: places[3].upperBound)
+        #expect(refusal(behind: position(4)).contains("vote are lost"))
+    }
+
+    @Test func `a marker that is behind the state does not say where the log ends`() throws {
+        let places = try store(Self.writes())
+        try flip(places[3].lowerBound + 50)
+        let applied = AppliedPosition(index: LogIndex(5), term: Term(1), mayBeTorn: false)
+        #expect(throws: StoreError.database("the term and the vote are lost")) {
+            try DamagedLog(in: path, applied: applied).repair(behind: position(2))
+        }
+    }
+
+    private func cutPower() throws {
+        let summary = try IntegrityMarker(directory: path).read().summary
+        try IntegrityMarker(directory: path, bootID: "earlier").mark(.open, summary: summary)
     }
 
     @Test func `after a power cut the marker's vote does not count`() throws {
         let places = try store(Self.writes())
-        let marked = try IntegrityMarker(directory: path).read()
-        try IntegrityMarker(directory: path, bootID: "earlier")
-            .mark(.open, lastWrite: marked.lastWrite, summary: marked.summary)
+        try cutPower()
         try flip(places[3].lowerBound + 50)
         #expect(refusal(behind: position(4)).contains("vote are lost"))
     }
@@ -143,7 +199,9 @@ import Testing
     }
 
     @Test func `a summary with a changed digit is not used`() throws {
-        let summary = LogSummary(LogCommit(), memberships: [Self.three])
+        _ = try store(Self.writes())
+        let summary = try #require(try IntegrityMarker(directory: path).read().summary)
+        #expect(summary.latest.end == position(4) && summary.memberships.last == Self.three)
         #expect(LogSummary(text: summary.text[...]) == summary)
         for place in summary.text.indices {
             var text = summary.text

@@ -44,15 +44,15 @@ private final class FaultyDisk: LogDisk {
         try file.store(records, replacing: old)
     }
 
-    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary)
-        throws(StoreError)
-    {
-        try file.mark(state, lastWrite: lastWrite, summary: summary)
+    func mark(_ state: IntegrityMarker.State, summary: LogSummary) throws(StoreError) {
+        try file.mark(state, summary: summary)
     }
 
-    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) throws(StoreError) {
-        try file.updateMarker(lastWrite: lastWrite, summary: summary, isFlushed: isFlushed)
+    func updateMarker(to summary: LogSummary) throws(StoreError) {
+        try file.updateMarker(to: summary)
     }
+
+    func note(_ latest: LatestWrite) throws(StoreError) { try file.note(latest) }
 }
 
 @Suite struct LogDiskTests {

@@ -11,14 +11,19 @@ import Testing
     private let directory = ScratchDirectory()
     private var path: String { "\(directory.path)/wal" }
 
-    /// Leaves a log as a crash does, with entry 1 and then entry 2 in a write each.
+    /// Leaves a log as a power cut does, with entry 1 and then entry 2 in a write each.
+    /// - Parameter isNoted: whether the marker knows of the last write, as after a process's crash.
     /// - Returns: where the last write is.
-    private func crash(lastBytes: Int, closes: Bool = false) throws -> Range<Int> {
+    private func crash(lastBytes: Int, closes: Bool = false, isNoted: Bool = false) throws
+        -> Range<Int>
+    {
         var place = 0..<0
         try Sample.withNewLog(directory) { log in
             try log.write(write(entries(1...1)))
+            let marker = try #require(try FileSystem.contents("\(path)/trust"))
             try log.write(write(entries(2...2, bytes: lastBytes)))
             place = try LastFrame.place(in: path)
+            if !isNoted { try File("\(path)/trust", .readWrite).write(marker.rawSpan, at: 0) }
             if closes { try log.close() }
         }
         return place
@@ -72,6 +77,25 @@ import Testing
         let log = try open()
         #expect(log.recovery.outcome == .fellBack)
         #expect(try log.lastIndex() == LogIndex(1))
+    }
+
+    @Test func `an acknowledged write that spans blocks is not torn`() throws {
+        let last = try crash(lastBytes: 6_000, isNoted: true)
+        try flip(bit: 0, at: last.upperBound - 100)
+        #expect(try isRefused())
+        try fill(last, with: 0)
+        #expect(try isRefused())
+    }
+
+    @Test func `a copy of a running log opens although its marker was copied later`() throws {
+        let (file, copy) = ("\(path)/data.mdb", "\(path)/copy")
+        try Sample.withNewLog(directory) { log in
+            try log.write(write(entries(1...1)))
+            try FileSystem.copy(file, to: copy)
+            try log.write(write(entries(2...2)))
+        }
+        try FileSystem.rename(copy, to: file)
+        #expect(try open().lastIndex() == LogIndex(1))
     }
 
     @Test func `a last write whose start is overwritten is damage`() throws {

@@ -93,9 +93,12 @@ final class ScratchNode {
         try log.close()
     }
 
-    /// Opens the log again, and leaves it open after one write more.
+    /// Opens the log again, and crashes in one write more, before the marker is told of it.
     func crash(writing entries: [Entry]) throws {
-        try WriteAheadLog.open("\(path)/wal", settings: Self.logSettings).write(Self.write(entries))
+        let log = try WriteAheadLog.open("\(path)/wal", settings: Self.logSettings)
+        let marker = try FileSystem.contents("\(path)/wal/trust") ?? []
+        try log.write(Self.write(entries))
+        try FileSystem.replace("\(path)/wal/trust", with: marker, in: "\(path)/wal")
     }
 
     static func write(_ entries: [Entry]) -> LogWrite {

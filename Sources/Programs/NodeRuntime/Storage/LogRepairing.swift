@@ -28,7 +28,26 @@ extension Storage {
             }
             repairs.add(.log, reason: reason)
         }
-        return (try WriteAheadLog.open(directory.logPath, applied: applied), true)
+        let log = try WriteAheadLog.open(directory.logPath, applied: applied)
+        if log.manifests.isEmpty { try recordNewestSnapshot(of: directory, in: log) }
+        return (log, true)
+    }
+
+    /// The records of the snapshots are lost with the log's table. Without one, no snapshot could
+    /// be sent to a follower, or give its room to the next.
+    private static func recordNewestSnapshot(of directory: DataDirectory, in log: WriteAheadLog)
+        throws(StoreError)
+    {
+        guard try DivergenceMarker(directory: directory.statePath).read() == nil else { return }
+        let newest: SnapshotManifest?
+        do throws(SnapshotError) {
+            newest = try SnapshotStore(directory: directory.snapshotsPath).newestVerified()
+        } catch {
+            guard case .noneVerifies = error else { throw StoreError(error) }
+            return
+        }
+        guard let newest, let last = try? log.lastIndex(), newest.index <= last else { return }
+        try log.record(newest)
     }
 
     /// A crash at any step leaves a log that is repaired, or that the next start repairs.
@@ -39,7 +58,11 @@ extension Storage {
         let log = try DamagedLog(in: directory.logPath, applied: applied)
         var settings = StateSettings.ofStateMachine
         settings.owner = log.identity.clusterID
-        let repair = try log.repair(behindStateIn: directory.statePath, settings: settings)
+        let repair = try log.repair(
+            behindStateIn: directory.statePath,
+            snapshots: directory.snapshotsPath,
+            settings: settings
+        )
         let isKept: Bool
         do {
             isKept = try DamagedLogCopy(directory: directory.logPath).write(

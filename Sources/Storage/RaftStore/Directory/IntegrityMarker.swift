@@ -17,7 +17,8 @@ internal import Platform
 ///
 /// `write NUMBER` is the log's last durable write at the time of marking. It goes on a line that
 /// older versions ignore: the last line if the state is `open`, the boot line otherwise. Only the
-/// log's marker has a `LogSummary`, and older versions drop it.
+/// log's marker has a `LogSummary`, and older versions drop it. Its `LatestWrite` follows each
+/// write of the log, without a flush.
 package struct IntegrityMarker: Sendable {
     package enum Verdict: Hashable, Sendable {
         case closedCleanly
@@ -48,14 +49,18 @@ package struct IntegrityMarker: Sendable {
         package var verdict: Verdict
         /// The recorded state; `open` if the marker is missing or unreadable.
         package var state: State
-        package var lastWrite: UInt64?
-        package var summary: LogSummary?
+        /// A write that the data file must have.
+        var lastWrite: UInt64?
+        let summary: LogSummary?
 
-        package init(verdict: Verdict, state: State = .open, lastWrite: UInt64? = nil) {
-            self.verdict = verdict
-            self.state = state
-            self.lastWrite = lastWrite
+        package init(verdict: Verdict, state: State = .open, summary: LogSummary? = nil) {
+            (self.verdict, self.state, self.summary) = (verdict, state, summary)
+            lastWrite = summary?.latest.number
         }
+
+        /// The write after which none was acknowledged; nil if a power failure may have left an
+        /// earlier one.
+        var latest: LatestWrite? { state != .open || verdict == .sameBoot ? summary?.latest : nil }
     }
 
     package let directory: String
@@ -102,9 +107,14 @@ package struct IntegrityMarker: Sendable {
         var reading = Reading(
             verdict: verdict(state, boot: boot.text, isSameFile: lines[2] == place),
             state: state,
-            lastWrite: boot.write ?? last.write
+            summary: boot.summary.flatMap(LogSummary.init(text:))
         )
-        reading.summary = boot.summary.flatMap(LogSummary.init(text:))
+        // In a copy of a running server's files, the summary may be newer than the data. The
+        // device tells nothing here, since a reboot may give it another number.
+        let isCopy = lines[2].split(separator: " ").last != place.split(separator: " ").last
+        if reading.summary == nil || state == .open && isCopy {
+            reading.lastWrite = boot.write ?? last.write
+        }
         return reading
     }
 
@@ -154,19 +164,11 @@ package struct IntegrityMarker: Sendable {
         .flushFailed(path: directory, error) { () throws(StoreError) in try markUnsynced() }
     }
 
-    /// Marks the data as unsynced if an LMDB commit failed in its flush.
-    /// - Returns: the error to throw.
-    func commitFailed(_ error: StoreError) -> StoreError {
-        error.isFatal ? flushFailed(error) : error
-    }
-
     /// Overwrites an existing marker in place, which needs no space: a node must start and stop on
     /// a full disk.
-    func mark(_ state: State, lastWrite: UInt64? = nil, summary: LogSummary? = nil)
-        throws(StoreError)
-    {
+    func mark(_ state: State, summary: LogSummary? = nil) throws(StoreError) {
         do {
-            let text = try text(state, lastWrite: lastWrite, summary: summary)
+            let text = try text(state, summary: summary)
             guard FileSystem.exists(path) else {
                 return try FileSystem.replace(path, with: text, in: directory)
             }
@@ -176,14 +178,21 @@ package struct IntegrityMarker: Sendable {
         } catch { throw StoreError(error) }
     }
 
-    /// Gives the marker of an open log another summary.
-    func update(_ file: borrowing File, lastWrite: UInt64, summary: LogSummary, isFlushed: Bool)
-        throws(StoreError)
-    {
-        do {
-            let text = try text(.open, lastWrite: lastWrite, summary: summary)
-            try Self.overwrite(file, with: text, isFlushed: isFlushed)
-        } catch { throw StoreError(error) }
+    /// Gives the marker of an open log another summary. Durable when it returns.
+    func update(_ file: borrowing File, to summary: LogSummary) throws(StoreError) {
+        do { try Self.overwrite(file, with: text(.open, summary: summary), isFlushed: true) } catch
+        {
+            throw StoreError(error)
+        }
+    }
+
+    /// Replaces the beginning of the marker's summary, without a flush.
+    func note(_ latest: LatestWrite, in file: borrowing File) throws(DiskError) {
+        let digits = latest.digits
+        try file.write(
+            digits.rawSpan,
+            at: "roost-trust 1\nboot  log ".utf8.count + bootID.utf8.count
+        )
     }
 
     private static func overwrite(_ file: borrowing File, with text: [UInt8], isFlushed: Bool)
@@ -194,10 +203,8 @@ package struct IntegrityMarker: Sendable {
         if isFlushed { try file.sync() }
     }
 
-    private func text(_ state: State, lastWrite: UInt64?, summary: LogSummary?) throws(DiskError)
-        -> [UInt8]
-    {
-        let write = lastWrite.map { " write \($0)" } ?? ""
+    private func text(_ state: State, summary: LogSummary?) throws(DiskError) -> [UInt8] {
+        let write = summary.map { " write \($0.latest.number)" } ?? ""
         let log = summary.map { " log \($0.text)" } ?? ""
         let boot = "boot \(bootID)\(log)\(state == .open ? "" : write)"
         let last = "\(state.rawValue)\(state == .open ? write : "")"

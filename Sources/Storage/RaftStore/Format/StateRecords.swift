@@ -1,7 +1,7 @@
 internal import Bytes
 
 /// The records in the log's table (identity, manifests, bootstrap record), framed and in key order.
-package struct StateRecords: Sendable {
+package struct StateRecords: Hashable, Sendable {
     struct Record: Hashable {
         var key: [UInt8]
         var value: [UInt8]

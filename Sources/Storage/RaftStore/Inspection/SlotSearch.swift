@@ -2,16 +2,24 @@ internal import Bytes
 internal import Platform
 
 /// Finds the slots of a log whose table is unreadable, by the header that LMDB writes before each
-/// long value. It serves only to show entries; nothing is recovered from what it finds.
+/// long value. It misses those whose header or first frame is damaged.
 struct SlotSearch {
     private(set) var slots: [Slot] = []
     /// The marks of the segments by their numbers, since the salt is lost with the table.
     private(set) var marks: [UInt64: UInt64] = [:]
+    private let fileBytes: Int
+
+    /// The slots, shortened to the file: a damaged header may claim any length.
+    var slotsInFile: [Slot] {
+        let end = DiskUnits.blockBoundary(from: fileBytes)
+        return slots.map {
+            Slot(key: $0.key, place: $0.place, byteCount: min($0.byteCount, end - $0.place))
+        }
+    }
 
     init(_ path: String) throws(StoreError) {
         let reader = try LogFileReader(path)
         let file = SegmentFile(reader, salt: 0)
-        let fileBytes: Int
         do { fileBytes = try FileSystem.status(path).size } catch { throw StoreError(error) }
         var found: [(slot: Slot, opening: SegmentOpening)] = []
         var place = 0

@@ -37,12 +37,11 @@ package protocol LogDisk: AnyObject, Sendable {
     /// Replaces the records atomically. Durable when it returns.
     func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError)
     /// Writes the integrity marker.
-    /// - Parameter lastWrite: the number of the last durable write.
-    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary)
-        throws(StoreError)
-    /// Rewrites the marker after `mark` has opened the log. Without a flush, a power failure may
-    /// leave the one before.
-    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) throws(StoreError)
+    func mark(_ state: IntegrityMarker.State, summary: LogSummary) throws(StoreError)
+    /// Rewrites the marker after `mark` has opened the log. Durable when it returns.
+    func updateMarker(to summary: LogSummary) throws(StoreError)
+    /// Tells that marker of a durable write. A power failure may leave an earlier one.
+    func note(_ latest: LatestWrite) throws(StoreError)
 }
 
 /// The units in which the log's file is written.

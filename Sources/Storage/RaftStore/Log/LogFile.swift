@@ -74,6 +74,8 @@ final class LogFile: LogDisk {
     private let marker: IntegrityMarker
     /// It stays open, so that an election needs no free descriptor.
     private let markerFile = Mutex<File?>(nil)
+    /// Whether a commit has failed, so that the marker is final.
+    private let hasFailed = Atomic(false)
     private let file: File
     /// The file opened for direct I/O; nil if the file system lacks that, or if this is a copy.
     private let direct: Mutex<DirectFile?>
@@ -127,9 +129,13 @@ final class LogFile: LogDisk {
     /// write is retried while `SpareSpace` frees blocks. That is safe after a partial write, or a
     /// direct write whose flush failed, because all sectors are written and flushed again.
     func write(_ bytes: RawSpan, at place: Int) throws(StoreError) {
+        try waitingForBlocks { () throws(DiskError) in try attemptWrite(bytes, at: place) }
+    }
+
+    private func waitingForBlocks(_ attempt: () throws(DiskError) -> Void) throws(StoreError) {
         var firstFailure: UInt64?
         while true {
-            do throws(DiskError) { return try attemptWrite(bytes, at: place) } catch {
+            do throws(DiskError) { return try attempt() } catch {
                 let now = monotonicNanoseconds()
                 let since = firstFailure ?? now
                 guard error.isDiskFull, error.operation == .write, !keepsBlocks,
@@ -255,37 +261,57 @@ final class LogFile: LogDisk {
             guard error.isUnsupported else { throw StoreError(error) }
         }
         do throws(StoreError) { return try table.addSlot(key, byteCount) } catch {
-            throw marker.commitFailed(error)
+            throw commitFailed(error)
         }
     }
 
     func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError) {
         do throws(StoreError) { try table.store(records, replacing: old) } catch {
-            throw marker.commitFailed(error)
+            throw commitFailed(error)
         }
     }
 
-    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary)
-        throws(StoreError)
-    {
+    /// The marker keeps its summary, since the commit may have failed because the file is damaged.
+    private func commitFailed(_ error: StoreError) -> StoreError {
+        guard error.isFatal else { return error }
+        hasFailed.store(true, ordering: .sequentiallyConsistent)
+        return .flushFailed(path: marker.directory, error) { () throws(StoreError) in
+            try markerFile.withLock { file throws(StoreError) in
+                switch file {
+                case .some: try marker.mark(.unsynced, summary: marker.read().summary)
+                case .none: try marker.markUnsynced()
+                }
+            }
+        }
+    }
+
+    func mark(_ state: IntegrityMarker.State, summary: LogSummary) throws(StoreError) {
         guard isSynced else { return }
-        try marker.mark(state, lastWrite: lastWrite, summary: summary)
+        try marker.mark(state, summary: summary)
         guard state == .open else { return }
         try markerFile.withLock { file throws(StoreError) in file = try Self.open(marker.path) }
     }
 
-    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) throws(StoreError) {
+    func updateMarker(to summary: LogSummary) throws(StoreError) {
         try markerFile.withLock { file throws(StoreError) in
             switch file {
-            case .some(let open):
-                try marker.update(
-                    open,
-                    lastWrite: lastWrite,
-                    summary: summary,
-                    isFlushed: isFlushed
-                )
+            case .some(let open): try marker.update(open, to: summary)
             case .none: break
             }
+        }
+    }
+
+    func note(_ latest: LatestWrite) throws(StoreError) {
+        try waitingForBlocks { () throws(DiskError) in
+            try markerFile.withLock { file throws(DiskError) in
+                switch file {
+                case .some(let open): try marker.note(latest, in: open)
+                case .none: break
+                }
+            }
+        }
+        guard !hasFailed.load(ordering: .sequentiallyConsistent) else {
+            throw .system("an earlier commit of the log's table has failed")
         }
     }
 }

@@ -58,8 +58,11 @@ struct NewLog {
         )
         let frame = writer.bytes
         try disk.write(frame.rawSpan, at: slot.place)
-        let summary = LogSummary(commit, memberships: memberships)
-        try disk.mark(.clean, lastWrite: commit.transaction, summary: summary)
+        let latest = LatestWrite(commit, segment: 1, slot: slot)
+        try disk.mark(
+            .clean,
+            summary: LogSummary(latest, records: records, memberships: memberships)
+        )
     }
 }
 
@@ -167,7 +170,7 @@ extension WriteAheadLog {
         } catch { throw StoreError(error) }
     }
 
-    /// The folder in which `create` writes.
+    /// The folder in which a new file is written.
     private static let unfinished = "new"
 
     /// Deletes the log, and its directory unless that is a mount point or has other files.
@@ -189,13 +192,38 @@ extension WriteAheadLog {
         with new: NewLog,
         _ settings: LogSettings
     ) throws(StoreError) {
-        let file = try LogFile(
+        let file = try newFile(in: directory, settings)
+        try new.write(to: file, salt: UInt64.random(in: 1...UInt64.max), settings)
+    }
+
+    private static func newFile(in directory: String, _ settings: LogSettings) throws(StoreError)
+        -> LogFile
+    {
+        try LogFile(
             openTable(directory, settings),
             slots: [],
             marker: IntegrityMarker(directory: directory),
             isSynced: settings.isSynced
         )
-        try new.write(to: file, salt: UInt64.random(in: 1...UInt64.max), settings)
+    }
+
+    /// Replaces the log's file, atomically, by one that `fill` writes. The marker stays.
+    static func replaceFile(
+        in directory: String,
+        _ settings: LogSettings,
+        fill: (any LogDisk) throws(StoreError) -> Void
+    ) throws(StoreError) {
+        let temporary = "\(directory)/\(unfinished)"
+        do {
+            try FileSystem.removeDirectory(temporary)
+            try FileSystem.makeDirectory(temporary)
+        } catch { throw StoreError(error) }
+        try fill(newFile(in: temporary, settings))
+        do {
+            try FileSystem.rename("\(temporary)/data.mdb", to: "\(directory)/data.mdb")
+            try FileSystem.syncDirectory(directory)
+            try FileSystem.removeDirectory(temporary)
+        } catch { throw StoreError(error) }
     }
 
     /// Opens the log, and drops a last write that is incomplete. A log of format 1 is converted
@@ -226,6 +254,7 @@ extension WriteAheadLog {
             marked.lastWrite = nil
         }
         let contents = try LogTableContents.read(path)
+        try contents.checkPages(of: path)
         let suspect = SuspectMarker(directory: directory)
         var stored = StoredLog(records: contents.records, slots: contents.slots, marker: marked)
         stored.isSuspect = suspect.exists
@@ -241,7 +270,7 @@ extension WriteAheadLog {
         }
     }
 
-    static func openFile(
+    private static func openFile(
         _ contents: LogTableContents,
         marker: IntegrityMarker,
         _ settings: LogSettings

@@ -140,7 +140,22 @@ struct LogTableContents {
         if let cut = found.slots.first(where: { $0.end > fileBytes }) {
             throw .damaged(path: path, [Damage(.page, "slot \(cut.key) ends beyond the file")])
         }
+        if let flaw = Slot.flaw(of: found.slots) {
+            throw .damaged(path: path, [Damage(.page, flaw)])
+        }
         return found
+    }
+
+    /// Checks what LMDB relies on when it writes: by a damaged free list it would overwrite slots.
+    func checkPages(of path: String) throws(StoreError) {
+        guard try meta.fits(path) else {
+            throw .damaged(path: path, [Damage(.meta, "the last page is beyond the file")])
+        }
+        let file: PageFile
+        do { file = try PageFile(path) } catch { throw StoreError(error) }
+        var walk = PageWalk(file, meta)
+        walk.readsLongValues = false
+        do throws(Damage) { try walk.run { _, _ in } } catch { throw .damaged(path: path, [error]) }
     }
 
     /// - Parameter meta: the commit to read.

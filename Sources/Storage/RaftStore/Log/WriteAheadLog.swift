@@ -14,7 +14,7 @@ package import Raft
 /// - Each frame carries the hard state and the log's first and last index, so these change
 ///   atomically with the entries.
 /// - A slot is reused only after the frame that drops its entries is durable.
-/// - When a write returns, the marker has its term, vote and memberships too; see `DamagedLog`.
+/// - When a write returns, the marker has its number, vote and memberships too; see `DamagedLog`.
 /// - Nothing is written after a failed flush, since the disk's content is unknown then.
 package final class WriteAheadLog {
     package let directory: String
@@ -34,8 +34,8 @@ package final class WriteAheadLog {
     private var records: StateRecords
     var segments: SegmentList
     var foundDamage: LogDamage?
-    /// What the marker has, and its number of a write.
-    private var marked: (summary: LogSummary, write: UInt64)
+    /// The memberships in the marker.
+    private var marked: [MembershipRecord]
     private var writer = LogFrameWriter()
     private var compactionTarget = LogIndex.zero
     /// The observer that is told whenever the current write waits for the disk; nil between writes.
@@ -72,7 +72,7 @@ package final class WriteAheadLog {
         bootstrapRecord = known.bootstrapRecord ?? BootstrapRecord(singleNode: identity)
         manifests = known.manifests
         segments = loaded.segments
-        marked = (loaded.segments.summary, loaded.segments.commit.transaction)
+        marked = loaded.segments.memberships
         let sparse = loaded.free.filter(disk.hasHoles)
         slots = try SlotPool(
             disk,
@@ -152,10 +152,7 @@ package final class WriteAheadLog {
             part.snapshot = nil
         }
         try append(part)
-        let isSameVote =
-            marked.summary.term == write.hardState.term
-            && marked.summary.vote == write.hardState.vote
-        if !isSameVote || write.memberships != nil { try updateMarker() }
+        if write.memberships != nil, memberships != marked { try updateMarker() }
         slots.fulfil(promisedBytes: promised)
         precondition(hardState == write.hardState, "the last part has the whole hard state")
         invariant(
@@ -164,26 +161,24 @@ package final class WriteAheadLog {
         )
     }
 
-    private func mark(_ state: IntegrityMarker.State) throws(StoreError) {
-        try disk.mark(state, lastWrite: segments.commit.transaction, summary: segments.summary)
+    private var summary: LogSummary {
+        LogSummary(segments.latest, records: records, memberships: memberships)
     }
 
-    /// Only new memberships are flushed. A second flush for each vote would double the time of an
-    /// election, so that copy counts only while the system runs.
+    private func mark(_ state: IntegrityMarker.State) throws(StoreError) {
+        try disk.mark(state, summary: summary)
+    }
+
     @inline(never)
     private func updateMarker() throws(StoreError) {
-        let summary = segments.summary
-        let isFlushed = summary.memberships != marked.summary.memberships
-        let lastWrite = isFlushed ? segments.commit.transaction : marked.write
+        let summary = summary
         do throws(StoreError) {
-            try waitingForDisk { () throws(StoreError) in
-                try disk.updateMarker(lastWrite: lastWrite, summary: summary, isFlushed: isFlushed)
-            }
+            try waitingForDisk { () throws(StoreError) in try disk.updateMarker(to: summary) }
         } catch {
             if error.isFatal { failure = error }
             throw error
         }
-        marked = (summary, lastWrite)
+        marked = summary.memberships
     }
 
     /// The end of the longest prefix that has at most `bytesMax` bytes; it has at least one entry.
@@ -256,7 +251,7 @@ package final class WriteAheadLog {
         segments.requireNext(frame)
         precondition(slots.isUsed(key: segments.newest.slot.key), "no frame goes to a free slot")
         precondition(writer.bytes.count == frame.byteCount, "the checked frame is the one written")
-        try writeFrame(at: segments.newest.slot.place + frame.offset)
+        try write(frame, inSegment: segments.newest.number, slot: segments.newest.slot)
         let unused = segments.append(frame)
         slots.release(unused)
         if !unused.isEmpty { updateCoverage() }
@@ -271,11 +266,12 @@ package final class WriteAheadLog {
         }
     }
 
-    /// Writes the frame in `writer`. Durable when it returns.
-    private func writeFrame(at place: Int) throws(StoreError) {
+    /// Writes the frame, whose bytes are in `writer`. Durable when it returns.
+    private func write(_ frame: LogFrame, inSegment number: UInt64, slot: Slot) throws(StoreError) {
         let began = monotonicNanoseconds()
         let bytes = writer.bytes
-        try writeDurably(bytes.rawSpan, at: place)
+        let latest = LatestWrite(frame.commit, segment: number, slot: slot)
+        try writeDurably(bytes.rawSpan, at: slot.place + frame.offset, noting: latest)
         flushes.add((monotonicNanoseconds() - began) / 1_000)
     }
 
@@ -294,10 +290,15 @@ package final class WriteAheadLog {
 
     /// - Throws: `fsyncFailed`, also for lack of space: a flush reports that after the bytes have
     ///   landed (fsync(2)). The disk's content is unknown, and the process must exit.
-    private func writeDurably(_ bytes: RawSpan, at place: Int) throws(StoreError) {
+    private func writeDurably(_ bytes: RawSpan, at place: Int, noting latest: LatestWrite? = nil)
+        throws(StoreError)
+    {
         precondition(failure == nil, "nothing is written after a failed flush")
         do throws(StoreError) {
-            try waitingForDisk { () throws(StoreError) in try disk.write(bytes, at: place) }
+            try waitingForDisk { () throws(StoreError) in
+                try disk.write(bytes, at: place)
+                if let latest { try disk.note(latest) }
+            }
         } catch {
             let failed = StoreError.flushFailed(path: directory, error) { () throws(StoreError) in
                 try mark(.unsynced)
@@ -358,7 +359,7 @@ package final class WriteAheadLog {
             throw error
         }
         next.begin(Segment(number: number, slot: slot, after: before.chain), with: frame)
-        try writeFrame(at: slot.place)
+        try write(frame, inSegment: number, slot: slot)
         segments = next
         slots.release(unused)
         updateCoverage()
@@ -373,6 +374,7 @@ package final class WriteAheadLog {
         try records.seal(renamed.body, under: StoreKey.identity)
         try store(records)
         identity = renamed
+        try updateMarker()
     }
 
     /// Records a durable, verified snapshot, and drops the records of all but the newest `count`.

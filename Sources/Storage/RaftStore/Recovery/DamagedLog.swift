@@ -6,7 +6,8 @@ package import Raft
 ///
 /// | what the new log needs | where it comes from | without it |
 /// |---|---|---|
-/// | term and vote | the last write, or the marker unless the system has stopped | no repair |
+/// | identity | the log's table, or the marker | no repair |
+/// | term, vote and end | the last write, or the marker unless the system has stopped | no repair |
 /// | memberships | a frame after the damage, or the marker | no repair |
 /// | entries after the state | the readable frames | the other members send them |
 ///
@@ -15,19 +16,26 @@ package struct DamagedLog {
     package let identity: NodeIdentity
     private let stored: StoredLog
     private let file: SegmentFile
-    /// Nil if no segment's first frame is readable.
+    /// Nil if no frame is readable.
     private let segments: SegmentList?
     /// Whether the last whole frame is the last durable write.
     private let isEndIntact: Bool
+    /// Nil if later writes may have been acknowledged.
+    private let latest: LatestWrite?
 
-    /// - Parameter applied: the last entry that was applied, if that is known.
-    package init(_ stored: StoredLog, reading: any LogReading, applied: AppliedPosition?)
-        throws(StoreError)
-    {
+    /// - Parameters:
+    ///   - applied: the last entry that was applied, if that is known.
+    ///   - hasAllSlots: false if the newest segment may be missing without a trace.
+    package init(
+        _ stored: StoredLog,
+        reading: any LogReading,
+        applied: AppliedPosition?,
+        hasAllSlots: Bool = true
+    ) throws(StoreError) {
         let contents = try LogContents(LogCommit(), stored.records, path: reading.path)
-        guard let identity = contents.identity, contents.damage.isEmpty,
-            Slot.flaw(of: stored.slots) == nil
-        else { throw .database("the log's records are damaged") }
+        guard let identity = contents.identity, contents.damage.isEmpty else {
+            throw .database("the log's records are damaged")
+        }
         let file = SegmentFile(reading, salt: stored.records.salt)
         var loaded: LoadedLog?
         do throws(StoreError) {
@@ -35,20 +43,32 @@ package struct DamagedLog {
         } catch {
             guard !error.damage.isEmpty else { throw error }
         }
-        let evidence = LogEvidence(marker: stored.marker, applied: applied)
-        isEndIntact = try loaded?.hasIntactEnd(in: file, by: evidence) == true
-        (self.identity, self.stored, self.file) = (identity, stored, file)
+        if let latest = stored.marker.latest, loaded?.segments.newest.number ?? 0 < latest.segment {
+            loaded = try .rest(ofSegmentOf: latest, in: file) ?? loaded
+        }
         segments = loaded?.segments
+        // A marker that is behind these has lost updates, as on a volume that was mounted again.
+        let lastNumber = loaded?.segments.commit.transaction ?? 0
+        let lastApplied = applied.flatMap { $0.mayBeTorn ? nil : $0.index } ?? .zero
+        let latest = stored.marker.latest.flatMap {
+            lastNumber <= $0.number + 1 && lastApplied <= $0.end.index ? $0 : nil
+        }
+        let evidence = LogEvidence(marker: stored.marker, applied: applied)
+        let isIntact = try loaded?.hasIntactEnd(in: file, by: evidence) == true
+        isEndIntact = isIntact && (hasAllSlots || latest != nil)
+        (self.identity, self.stored, self.file, self.latest) = (identity, stored, file, latest)
     }
 
-    /// - Parameter state: the last entry of the verified state's file; nil if it has none.
+    /// - Parameters:
+    ///   - state: the last entry of the verified state's file; nil if it has none.
+    ///   - snapshot: finds the last entry of the newest intact snapshot, if no peer can help.
     /// - Throws: the reason why there is no repair.
-    package func repair(behind state: LogPosition?) throws(StoreError) -> LogRepair {
-        let (hardState, end) = try ending()
-        let bases = [state, segments?.commit.base].compactMap(\.self)
-        guard let base = bases.max(by: { $0.index < $1.index }) else {
-            throw .database("neither the state nor the log says where the log begins")
-        }
+    package func repair(
+        behind state: LogPosition?,
+        snapshot: () throws(StoreError) -> LogPosition? = { () throws(StoreError) in nil }
+    ) throws(StoreError) -> LogRepair {
+        let (hardState, start, end) = try bounds()
+        let base = state.flatMap { $0.index >= start.index ? $0 : nil } ?? start
         var remains: LogRemains?
         if let segments { remains = try LogRemains(segments, in: file, from: base.index) }
         guard
@@ -57,8 +77,8 @@ package struct DamagedLog {
         else { throw .database("the list of members is lost") }
         var entries = remains?.entries ?? []
         let heldTerm = entries.first?.index == base.index ? entries.removeFirst().term : base.term
-        guard heldTerm == base.term, base.term <= hardState.term, base <= end ?? base,
-            base.index <= end?.index ?? base.index
+        guard heldTerm == base.term, base.term <= hardState.term, base <= end,
+            base.index <= end.index
         else { throw .database("the state does not belong to this log") }
         var repair = LogRepair(
             number: nextNumber,
@@ -73,41 +93,41 @@ package struct DamagedLog {
             return repair
         }
         repair.entries = remains?.certainEntries(after: base, term: hardState.term) ?? []
-        guard let members = memberships.last?.membership, !members.isEmpty else {
-            return repair.forgetting(upTo: end)
-        }
-        guard members.isQuorum({ $0 != identity.node }) else {
+        repair.forgotten = end
+        guard let members = memberships.last?.membership, !members.isEmpty,
+            !members.isQuorum({ $0 != identity.node })
+        else { return repair }
+        guard let newer = try snapshot(), newer.index > base.index else {
             throw .database(
                 "the state has only the entries up to \(base.index.rawValue), and no quorum of "
                     + "other servers could send the rest"
             )
         }
-        return repair.forgetting(upTo: end)
+        return try self.repair(behind: newer)
     }
 
-    /// The hard state after the last write, and the last entry if that is known.
-    private func ending() throws(StoreError) -> (HardState, LogPosition?) {
-        if isEndIntact, let commit = segments?.commit { return (commit.hardState, commit.end) }
-        let isFinal = stored.marker.state != .open
-        guard let summary = stored.marker.summary, isFinal || stored.marker.verdict == .sameBoot
-        else { throw .database("the term and the vote are lost") }
-        var hardState = segments?.commit.hardState ?? HardState()
-        if summary.isLater(than: hardState) {
-            (hardState.term, hardState.vote) = (summary.term, summary.vote)
+    /// After the last write: the hard state, the entry before the first one, and the last one.
+    private func bounds() throws(StoreError) -> (HardState, base: LogPosition, end: LogPosition) {
+        if isEndIntact, let commit = segments?.commit {
+            return (commit.hardState, commit.base, commit.end)
         }
-        return (hardState, isFinal ? summary.end : nil)
+        guard let latest else { throw .database("the term and the vote are lost") }
+        var hardState = segments?.commit.hardState ?? HardState()
+        if latest.isLater(than: hardState) {
+            (hardState.term, hardState.vote) = (latest.term, latest.vote)
+        }
+        return (hardState, latest.base, latest.end)
     }
 
-    /// A number for the new segment and its write. It is far above those of any lost frames, whose
-    /// marks would otherwise be taken for the new log's.
+    /// A number for the new segment and its write, above any in the marker.
     private var nextNumber: UInt64 {
-        let last = max(segments?.commit.transaction ?? 0, stored.marker.lastWrite ?? 0)
-        return min(last, LogFrame.numberMax / 2) + 1 << 32
+        let marked = stored.marker.summary?.latest.number ?? stored.marker.lastWrite ?? 0
+        let last = max(segments?.commit.transaction ?? 0, marked)
+        return min(last, LogFrame.numberMax / 2) + 1
     }
 }
 
-/// The one frame that replaces a damaged log. It takes a slot of its own, so a crash leaves either
-/// the damaged log or the new one.
+/// The new file that replaces a damaged log. It has one frame.
 package struct LogRepair {
     fileprivate let number: UInt64
     /// The entry before the new log's first one.
@@ -118,7 +138,7 @@ package struct LogRepair {
     package var lastIndex: LogIndex { entries.last?.index ?? base.index }
     /// What the node may have acknowledged, and now lacks. Before the write, it must be in the
     /// `ForgottenMarker`, and then the `AppliedMarker` must go.
-    package private(set) var forgotten: LogPosition?
+    package fileprivate(set) var forgotten: LogPosition?
 
     fileprivate init(
         number: UInt64,
@@ -130,18 +150,11 @@ package struct LogRepair {
         self.memberships = memberships
     }
 
-    /// If the end is unknown, the node waits for an entry of a later term. The leader of that term
-    /// is elected without it, and so has all that was committed.
-    fileprivate func forgetting(upTo end: LogPosition?) -> LogRepair {
-        var repair = self
-        repair.forgotten = end ?? LogPosition(term: hardState.term.next, index: .zero)
-        return repair
-    }
-
     /// About how many bytes the entries take in the new log.
     package var entryBytes: Int { entries.reduce(0) { $0 + $1.weightBytes } }
 
-    package func write(to disk: any LogDisk, of stored: StoredLog, settings: LogSettings)
+    /// - Parameter disk: an empty one.
+    package func write(to disk: any LogDisk, records: StateRecords, settings: LogSettings)
         throws(StoreError)
     {
         var commit = LogCommit()
@@ -156,12 +169,12 @@ package struct LogRepair {
             memberships: memberships.filter { $0.index <= commit.lastIndex },
             opening: SegmentOpening(number: number, older: []),
             at: 0,
-            mark: SegmentFile.mark(of: number, salt: stored.records.salt),
+            mark: SegmentFile.mark(of: number, salt: records.salt),
             previous: 0
         )
         let count = (frame.byteCount + LogEvidence.closingBytes) / settings.segmentBytes + 1
-        let key = (stored.slots.map(\.key).max() ?? 0) + 1
-        let slot = try disk.addSlot(key: key, byteCount: count * settings.segmentBytes)
+        let slot = try disk.addSlot(key: 0, byteCount: count * settings.segmentBytes)
+        try disk.store(records, replacing: StateRecords())
         let bytes = writer.bytes
         try disk.write(bytes.rawSpan, at: slot.place)
     }
@@ -174,18 +187,30 @@ extension DamagedLog {
     package init(in directory: String, applied: AppliedPosition?) throws(StoreError) {
         let path = "\(directory)/data.mdb"
         guard try !LogTableContents.isFirstFormat(path) else { throw .database("it has format 1") }
-        let table = try LogTableContents.read(path)
         let marker = try IntegrityMarker(directory: directory).read()
-        let stored = StoredLog(records: table.records, slots: table.slots, marker: marker)
-        try self.init(stored, reading: LogFileReader(path), applied: applied)
+        var stored = StoredLog(records: StateRecords(), slots: [], marker: marker)
+        var hasAllSlots = true
+        do throws(StoreError) {
+            let table = try LogTableContents.read(path)
+            (stored.records, stored.slots) = (table.records, table.slots)
+        } catch {
+            guard !error.damage.isEmpty, let records = marker.summary?.records else { throw error }
+            (stored.records, stored.slots) = (records, try SlotSearch(path).slotsInFile)
+            hasAllSlots = false
+        }
+        try self.init(
+            stored,
+            reading: LogFileReader(path),
+            applied: applied,
+            hasAllSlots: hasAllSlots
+        )
     }
 
     package func perform(_ repair: LogRepair, in directory: String, settings: LogSettings = .init())
         throws(StoreError)
     {
-        let table = try LogTableContents.read(file.path)
-        let marker = IntegrityMarker(directory: directory)
-        let disk = try WriteAheadLog.openFile(table, marker: marker, settings)
-        try repair.write(to: disk, of: stored, settings: settings)
+        try WriteAheadLog.replaceFile(in: directory, settings) { disk throws(StoreError) in
+            try repair.write(to: disk, records: stored.records, settings: settings)
+        }
     }
 }

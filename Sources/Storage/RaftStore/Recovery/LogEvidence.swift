@@ -67,8 +67,8 @@ struct LogEvidence {
         if marker.state == .clean, marker.lastWrite == nil, lacksClosingFrame {
             return "the log was closed cleanly, but its last writes are missing"
         }
-        if let summary = marker.summary, summary.isLater(than: commit.hardState) {
-            return "the log lacks its last write of term \(summary.term.rawValue)"
+        if let latest = marker.summary?.latest, latest.isLater(than: commit.hardState) {
+            return "the log lacks its last write of term \(latest.term.rawValue)"
         }
         if let applied, applied.isAhead(of: commit) {
             return "the log ends at entry \(commit.lastIndex.rawValue) of term "

@@ -41,6 +41,8 @@ struct PageWalk: ~Copyable {
     static let tableFlag: UInt16 = 2
 
     let meta: MetaPage
+    /// If false, a table's values in overflow pages are not visited.
+    var readsLongValues = true
     private(set) var file: PageFile
     private var seen: [Bool]
     private(set) var freePages = 0
@@ -226,13 +228,15 @@ struct PageWalk: ~Copyable {
         guard first >= 2, first <= meta.lastPage, UInt64(count) <= meta.lastPage else {
             throw Damage(.page, page: first, "overflow run out of range")
         }
-        let run = try file.pages(first, count: count, pageBytes: meta.pageBytes)
+        let isRead = isFreeList || readsLongValues
+        let run = try file.pages(first, count: isRead ? count : 1, pageBytes: meta.pageBytes)
         // LMDB keeps a run's pages if its value gets shorter within one transaction.
         guard run.number == first, run.flags == PageBytes.overflow,
             run.overflowPages >= UInt64(count)
         else { throw Damage(.page, page: first, "not an overflow run of \(count)") }
         for place in 0..<run.overflowPages { try mark(first + place, .page) }
         counts.overflow += run.overflowPages
+        guard isRead else { return }
         let value = run.bytes.rawSpan.extracting(
             PageBytes.headerBytes..<(PageBytes.headerBytes + node.dataBytes)
         )

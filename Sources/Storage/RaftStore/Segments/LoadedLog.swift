@@ -52,6 +52,30 @@ struct LoadedLog {
         return loaded
     }
 
+    /// Reads the segment of the latest write, whose first frame is unreadable; nil if all are.
+    static func rest(ofSegmentOf latest: LatestWrite, in file: SegmentFile) throws(StoreError)
+        -> LoadedLog?
+    {
+        let missing = LogFrame(
+            offset: 0,
+            byteCount: 0,
+            checksum: 0,
+            previous: 0,
+            commit: LogCommit(),
+            first: LogIndex(1),
+            count: 0,
+            entriesOffset: 0
+        )
+        let loaded = try LoadedLog(
+            file: file,
+            slots: [],
+            slot: latest.slot,
+            first: missing,
+            opening: SegmentOpening(number: latest.segment, older: [])
+        )
+        return loaded.segments.newest.end > 0 ? loaded : nil
+    }
+
     /// Reads the newest segment whose first frame is whole. After a failed flush, version 0.6.0
     /// could begin the same segment in a second slot; the copy with further frames is used.
     private static func newest(

@@ -19,7 +19,7 @@ struct SegmentList {
 
     var newest: Segment { all[all.count - 1] }
 
-    var summary: LogSummary { LogSummary(commit, memberships: memberships) }
+    var latest: LatestWrite { LatestWrite(commit, segment: newest.number, slot: newest.slot) }
 
     var byteCount: Int { all.reduce(0) { $0 + $1.end } }
 

@@ -92,7 +92,11 @@ final class NodeStorage {
     /// Plans the repair of a log as a server's start does.
     func repair(of log: DamagedLog) throws(StoreError) -> LogRepair {
         guard let current else { return try log.repair(behind: nil) }
-        let repair = try log.repair(behindStateIn: current, settings: Self.settings)
+        let repair = try log.repair(
+            behindStateIn: current,
+            snapshots: snapshots.directory,
+            settings: Self.settings
+        )
         if repair.forgotten != nil { try AppliedMarker.remove(directory: current) }
         return repair
     }

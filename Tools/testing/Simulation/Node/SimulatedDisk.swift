@@ -38,7 +38,6 @@ final class SimulatedDisk: LogDisk, LogReading {
 
     fileprivate struct Marker {
         var state = IntegrityMarker.State.open
-        var lastWrite: UInt64?
         var summary: LogSummary?
     }
 
@@ -116,12 +115,11 @@ final class SimulatedDisk: LogDisk, LogReading {
             state.random = SeededGenerator(seed: seed)
             state.faults.writesUntilCut = nil
             (state.hasRebooted, state.isCut, state.late) = (false, false, nil)
-            var reading = IntegrityMarker.Reading(
+            let reading = IntegrityMarker.Reading(
                 verdict: verdict,
                 state: marker.state,
-                lastWrite: marker.lastWrite
+                summary: marker.summary
             )
-            reading.summary = marker.summary
             return StoredLog(
                 records: state.image.records,
                 slots: state.image.slots,
@@ -141,6 +139,15 @@ final class SimulatedDisk: LogDisk, LogReading {
         }
     }
 
+    /// Replaces the file by an empty one, for a repair. The marker stays.
+    func replaceFile() {
+        state.withLock { state in
+            var image = Image()
+            image.marker = state.image.marker
+            (state.image, state.synced) = (image, nil)
+        }
+    }
+
     // MARK: Flipped bits
 
     /// The slot with a flipped bit.
@@ -155,15 +162,16 @@ final class SimulatedDisk: LogDisk, LogReading {
         }
     }
 
-    /// Flips a bit in a frame, often in the last. That one is spared if it spans sectors: its
-    /// damage may look like an incomplete write, and then it is dropped.
+    /// Flips a bit in a frame, often in the last.
+    /// - Parameter keepsPower: if false, a last frame that spans sectors is spared. After a power
+    ///   cut its damage may look like an incomplete write, and then it is dropped.
     /// - Returns: false if there is no frame to damage.
-    func flipBit(_ dice: Dice, isUsed: (_ slot: UInt32) -> Bool) -> Bool {
+    func flipBit(_ dice: Dice, keepsPower: Bool, isUsed: (_ slot: UInt32) -> Bool) -> Bool {
         var frames = state.withLock { $0.image.frames }
         guard let last = frames.popLast(), isUsed(last.slot) else { return false }
         frames.removeAll { !isUsed($0.slot) }
         let isInSector = last.places.upperBound <= DiskUnits.sectorEnd(of: last.places.lowerBound)
-        if isInSector, dice.chance(500) { frames = [last] }
+        if isInSector || keepsPower, dice.chance(500) { frames = [last] }
         guard !frames.isEmpty else { return false }
         let frame = dice.pick(frames)
         // Up to seven bytes at the end are padding.
@@ -328,13 +336,16 @@ final class SimulatedDisk: LogDisk, LogReading {
         }
     }
 
-    func mark(_ marked: IntegrityMarker.State, lastWrite: UInt64, summary: LogSummary) {
-        let marker = Marker(state: marked, lastWrite: lastWrite, summary: summary)
-        write(marker, isFlushed: marked != .unsynced)
+    func mark(_ marked: IntegrityMarker.State, summary: LogSummary) {
+        write(Marker(state: marked, summary: summary), isFlushed: marked != .unsynced)
     }
 
-    func updateMarker(lastWrite: UInt64, summary: LogSummary, isFlushed: Bool) {
-        write(Marker(state: .open, lastWrite: lastWrite, summary: summary), isFlushed: isFlushed)
+    func updateMarker(to summary: LogSummary) { write(Marker(summary: summary), isFlushed: true) }
+
+    func note(_ latest: LatestWrite) {
+        var marker = state.withLock { $0.image.marker }
+        marker.summary?.latest = latest
+        write(marker, isFlushed: false)
     }
 
     private func write(_ marker: Marker, isFlushed: Bool) {

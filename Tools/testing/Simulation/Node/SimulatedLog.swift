@@ -150,7 +150,10 @@ final class SimulatedLog: NodeLog {
     var isDamaged: Bool { disk.damagedSlot.map { log.slots.isUsed(key: $0) } ?? false }
 
     /// Flips a bit in some frame. False if there is none.
-    func damageEntry(_ dice: Dice) -> Bool { disk.flipBit(dice) { log.slots.isUsed(key: $0) } }
+    /// - Parameter keepsPower: whether the next start comes before any power cut.
+    func damageEntry(_ dice: Dice, keepsPower: Bool = false) -> Bool {
+        disk.flipBit(dice, keepsPower: keepsPower) { log.slots.isUsed(key: $0) }
+    }
 
     /// Preallocates slots, as the server's maintenance thread does.
     private func maintain() {
@@ -325,7 +328,8 @@ final class SimulatedLog: NodeLog {
             let isCut = stored.marker.state == .open && stored.marker.verdict != .sameBoot
             throw Refusal(reason: error, mayLackVote: isCut && disk.isEndDamaged)
         }
-        try repair.write(to: disk, of: stored, settings: Self.settings)
+        disk.replaceFile()
+        try repair.write(to: disk, records: stored.records, settings: Self.settings)
         let opened = try Self.open(disk, seed: seed)
         checkpointed = max(checkpointed, repair.base.index)
         if let forgotten = repair.forgotten, forgotten >= contents.end {

@@ -16,7 +16,9 @@ extension ScriptedCluster {
         isolate(leader)
         for host in damaged {
             host.stop(.processCrash, in: run)
-            guard host.log.damageEntry(run.dice) else { return run.invariants.fail("no frame") }
+            guard host.log.damageEntry(run.dice, keepsPower: true) else {
+                return run.invariants.fail("no frame")
+            }
             host.start(in: run)
         }
         candidate = lagging
