@@ -1,6 +1,8 @@
 """A log or a snapshot is damaged, at a running or a stopped server, which repairs it without an operator."""
 
+import http.client
 import json
+import mmap
 import os
 
 import pytest
@@ -26,6 +28,21 @@ def flip(path, place):
 def damage_entry(server, value=VALUES["marked"]):
     log = server.data / "wal/data.mdb"
     flip(log, log.read_bytes().index(value))
+
+
+def cut(log, byte_count):
+    os.truncate(log, max(0, log.stat().st_size - byte_count))
+
+
+TABLE_DAMAGE = {
+    "last-block": lambda log: cut(log, 4096),
+    "half": lambda log: cut(log, log.stat().st_size // 2),
+    "meta-pages": lambda log: overwrite(log, 0, bytes(2 * mmap.PAGESIZE)),
+}
+ENTRY_DAMAGE = {
+    "within-entries": lambda log: os.truncate(log, log.read_bytes().index(VALUES["marked"])),
+    "all": lambda log: os.truncate(log, 0),
+}
 
 
 def newest_snapshot(server):
@@ -89,25 +106,64 @@ def test_a_single_server_stops_rather_than_lose_a_write(launch):
     assert (server.data / "wal/data.mdb").read_bytes() == before
 
 
-def test_a_log_that_is_cut_under_a_running_server_costs_no_write(launch):
+@pytest.mark.parametrize("damage", ENTRY_DAMAGE)
+def test_a_log_that_is_cut_under_a_running_server_costs_no_write(launch, damage):
     server = write(launch())
-    log = server.data / "wal/data.mdb"
-    os.truncate(log, log.read_bytes().index(VALUES["marked"]))
-    eventually(lambda: list(server.data.glob("snapshots/*.manifest")), 60, "a snapshot comes before any write")
+    ENTRY_DAMAGE[damage](server.data / "wal/data.mdb")
+    written = dict(VALUES)
+
+    def has_ended_or_written_after_a_snapshot():
+        has_snapshot, value = any(server.data.glob("snapshots/*.manifest")), {f"later/{len(written)}": b"value"}
+        try:
+            write(server, value)
+        except (OSError, http.client.HTTPException, AssertionError):
+            return True
+        written.update(value)
+        return has_snapshot
+    eventually(has_ended_or_written_after_a_snapshot, 90, "a snapshot replaces the entries", pause=0.01)
     server.kill()
-    [snapshot] = server.data.glob("snapshots/*.mdb")
-    assert all(value in snapshot.read_bytes() for value in VALUES.values())
+    assert has_values(server.start(), written)
 
 
-def test_a_start_leaves_a_log_that_lacks_its_end_unchanged(launch):
+@pytest.mark.parametrize("damage", TABLE_DAMAGE)
+def test_a_single_server_loses_nothing_while_its_entries_are_readable(launch, damage):
     server = write(launch())
-    assert server.stop() == 0
-    log = server.data / "wal/data.mdb"
-    os.truncate(log, log.stat().st_size - 4096)
-    before = log.read_bytes()
-    server.spawn()
-    assert server.process.wait(30) != 0
-    assert "beyond the" in server.log() and log.read_bytes() == before
+    server.kill()
+    TABLE_DAMAGE[damage](server.data / "wal/data.mdb")
+    assert has_values(server.start())
+    assert "the log is damaged, and this server repairs it" in server.log()
+    assert write(server, LATER).stop() == 0
+    roost_log(server, "verify", "--replay")
+
+
+@pytest.mark.parametrize("damage", [*TABLE_DAMAGE, *ENTRY_DAMAGE])
+def test_a_member_replaces_a_log_whose_file_is_damaged(cluster, damage):
+    three = cluster()
+    victim = write(three.leader())
+    victim.kill()
+    (TABLE_DAMAGE | ENTRY_DAMAGE)[damage](victim.data / "wal/data.mdb")
+    victim.start()
+    eventually(victim.is_ready, 30, "it has the entries again")
+    next(node for node in three.nodes if node is not victim).kill()
+    three.leader()
+    assert has_values(victim)
+
+
+def test_damage_to_a_long_last_write_is_not_taken_for_a_crash(cluster):
+    three = cluster()
+    leader, (victim, absent) = three.leader(), three.followers()
+    absent.kill()
+    long = {"long": b"x" * 10_000 + b"its-end"}
+    write(leader, long)
+    for node in (victim, leader):
+        node.kill()
+    damage_entry(victim, b"its-end")
+    (victim.data / "state/applied").unlink()
+    for node in (victim, absent):
+        node.spawn()
+    eventually(lambda: (victim.data / "forgotten").exists(), 20, "it knows what it has acknowledged")
+    three.start([leader])
+    assert has_values(three.leader(), long)
 
 
 def test_a_repair_keeps_what_precedes_the_damage_and_recover_tells_of_the_rest(cluster):
@@ -145,6 +201,20 @@ def test_a_member_fetches_the_entries_that_its_state_lacks(cluster, role, key):
     assert has_values(victim, VALUES | LATER)
 
 
+def rebuild(three, lost):
+    lost.wipe()
+    lost.spawn()
+    lost.wait_until_serving(90)
+    three.wait_for_voters(*three.nodes)
+    assert has_values(lost)
+
+
+def rebuilds_with_damaged_snapshot(three, leader, lost):
+    flip(newest_snapshot(leader), 20_000)
+    rebuild(three, lost)
+    return (leader.data / "repairs").exists()
+
+
 @pytest.mark.parametrize("file", ["log", "snapshot"])
 def test_damage_at_the_leader_does_not_stop_a_rebuild(cluster, file):
     three = cluster(arguments=SMALL_SNAPSHOTS if file == "snapshot" else [])
@@ -152,15 +222,13 @@ def test_damage_at_the_leader_does_not_stop_a_rebuild(cluster, file):
     if file == "snapshot":
         # The log keeps its last entries until it has 64 MiB.
         write_until(leader, lambda: has_dropped_log(leader), "a new member needs a snapshot")
-        flip(newest_snapshot(leader), 20_000)
+        # The writes leave snapshots due, and a newer one is sent instead of the damaged one.
+        eventually(lambda: rebuilds_with_damaged_snapshot(three, leader, lost), 180, "the damaged one is sent")
     else:
         damage_entry(leader)
-    lost.wipe()
-    lost.spawn()
-    lost.wait_until_serving(90)
-    three.wait_for_voters(*three.nodes)
-    assert has_values(lost) and "restarting" not in leader.log()
-    assert f"{leader.name} has found damaged files" in roost(lost, "status")[1]
+        rebuild(three, lost)
+    assert "restarting" not in leader.log()
+    eventually(lambda: f"{leader.name} has found damaged files" in roost(lost, "status")[1], 20, "the status has it")
 
 
 def test_a_disk_that_damages_files_again_and_again_is_given_up(launch):
