@@ -10,7 +10,7 @@ package struct MembershipFile: Sendable {
         self.directory = directory.path
     }
 
-    var path: String { "\(directory)/members" }
+    package var path: String { "\(directory)/members" }
 
     /// Reads the file; nil if it does not exist.
     package func read() throws(StoreError) -> StoredMembership? {
@@ -24,6 +24,18 @@ package struct MembershipFile: Sendable {
             )
         }
         return stored
+    }
+
+    /// Renames the file if it is damaged.
+    /// - Parameter willRename: is called first.
+    package func setAsideIfDamaged(willRename: () -> Void) throws(StoreError) {
+        do throws(DiskError) {
+            guard let bytes = try FileSystem.contents(path),
+                StoredMembership(decoding: bytes) == nil
+            else { return }
+            willRename()
+            try FileSystem.rename(path, to: "\(path).damaged")
+        } catch { throw .system("\(error)") }
     }
 
     /// Writes only if the file has other contents.

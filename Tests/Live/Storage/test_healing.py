@@ -149,6 +149,16 @@ def test_a_member_replaces_a_log_whose_file_is_damaged(cluster, damage):
     assert has_values(victim)
 
 
+def test_a_member_writes_its_file_of_members_again(cluster):
+    three = cluster()
+    victim = write(three.leader())
+    victim.kill()
+    flip(victim.data / "members", 30)
+    assert has_values(victim.start()) and (victim.data / "members.damaged").exists()
+    [text] = eventually(lambda: problems(victim), 20, "the status has it")
+    assert f"{victim.data}/members" in text
+
+
 def test_damage_to_a_long_last_write_is_not_taken_for_a_crash(cluster):
     three = cluster()
     leader, (victim, absent) = three.leader(), three.followers()
@@ -177,6 +187,7 @@ def test_a_repair_keeps_what_precedes_the_damage_and_recover_tells_of_the_rest(c
     victim.spawn()
     eventually(lambda: "this server repairs it" in victim.log(), 20, "it has dropped entries")
     eventually(lambda: http_get(f"{victim.http}/v1/status/leader")[0] == 200, 20, "it has opened the new log")
+    assert http_get(f"{victim.http}/v1/kv/last?stale", 20)[0] == 500, "its state lacks a key that it has served"
     victim.kill()
     target = victim.data.with_name("recovered")
     assert "acknowledged entries are lost" in roost_log(victim, "recover", "--into", target, "--yes").stdout

@@ -13,8 +13,8 @@ enum FailureText {
     static func replica(_ error: ReplicaError) -> String {
         switch error {
         case .log(let error) where error.isFatal:
-            "failed to write the Raft log: \(error); exiting. Acknowledged writes are safe; "
-                + "check the disk"
+            "failed to write the Raft log: \(error); exiting. Acknowledged writes are safe "
+                + "unless the log is damaged, which the next start tells; check the disk"
         case .log(.damaged(let path, let damage)):
             "failed to install the leader's snapshot: \(StoreError.damaged(path: path, damage))"
         case .log(let error): "failed to write the Raft log: \(error)"

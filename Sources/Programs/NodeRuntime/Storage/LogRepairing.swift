@@ -17,7 +17,10 @@ extension Storage {
             guard case .damaged(let path, let damage) = error else { throw error }
             let reason = damage.map(\.description).joined(separator: "; ")
             do throws(StoreError) {
-                if try repairLog(in: directory, applied: applied) { applied = nil }
+                let lacksEntries = try repairLog(in: directory, applied: applied) {
+                    repairs.add(.log, reason: reason)
+                }
+                if lacksEntries { applied = nil }
             } catch {
                 // Damage to the log's table is found a second time.
                 if case .damaged(_, damage) = error { throw error }
@@ -26,7 +29,6 @@ extension Storage {
                     damage + [Damage(.record, "no repair is possible: \(error)")]
                 )
             }
-            repairs.add(.log, reason: reason)
         }
         let log = try WriteAheadLog.open(directory.logPath, applied: applied)
         if log.manifests.isEmpty { try recordNewestSnapshot(of: directory, in: log) }
@@ -51,10 +53,13 @@ extension Storage {
     }
 
     /// A crash at any step leaves a log that is repaired, or that the next start repairs.
+    /// - Parameter report: is called before the log changes, so that no crash hides the repair.
     /// - Returns: whether the new log lacks entries, which the other members must send.
-    private static func repairLog(in directory: DataDirectory, applied: AppliedPosition?)
-        throws(StoreError) -> Bool
-    {
+    private static func repairLog(
+        in directory: DataDirectory,
+        applied: AppliedPosition?,
+        report: () -> Void
+    ) throws(StoreError) -> Bool {
         let log = try DamagedLog(in: directory.logPath, applied: applied)
         var settings = StateSettings.ofStateMachine
         settings.owner = log.identity.clusterID
@@ -71,12 +76,15 @@ extension Storage {
         } catch {
             throw .system("\(error)")
         }
+        // The other members may have lost the entries too.
+        guard isKept || repair.forgotten == nil else {
+            throw .system("the disk has no room for a copy of the log")
+        }
+        report()
         guard var forgotten = repair.forgotten else {
             try log.perform(repair, in: directory.logPath)
             return false
         }
-        // The other members may have lost these entries too.
-        guard isKept else { throw .system("the disk has no room for a copy of the log") }
         let marker = ForgottenMarker(directory: directory.path)
         if case .position(let earlier) = try marker.read() { forgotten = max(forgotten, earlier) }
         try marker.write(forgotten)

@@ -1,4 +1,5 @@
 import Logging
+import MembershipDriver
 import RaftStore
 import ReplicaMetrics
 import Synchronization
@@ -23,12 +24,14 @@ final class RepairReports: Sendable {
         case .log: directory.logPath
         case .snapshot: directory.snapshotsPath
         case .state: directory.statePath
+        case .members: MembershipFile(in: directory).path
         }
     }
 
     func add(_ file: RepairedFile, reason: String) {
+        let name = file == .members ? "file of members" : file.rawValue
         logger.error(
-            "the \(file.rawValue) is damaged, and this server repairs it; check the disk",
+            "the \(name) is damaged, and this server repairs it; check the disk",
             metadata: ["path": "\(path(of: file))", "reason": "\(reason)"]
         )
         do throws(StoreError) { try record.add(file, now: HostClock.wall()) } catch {

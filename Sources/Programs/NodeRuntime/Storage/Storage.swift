@@ -60,6 +60,7 @@ package struct Storage {
         var applied = try AppliedPosition.read(dataDirectory: directory.path)
         let (log, isRepaired) = try openLog(in: directory, applied: &applied, repairs: repairs)
         logger.info("\(log.recovery)", metadata: ["log": "\(directory.logPath)"])
+        try repairMembers(in: directory, log: log, repairs: repairs)
         do throws(BackupError) { try SnapshotRestore.removeLeftovers(directory) } catch {
             logger.warning("failed to delete leftovers of a restore: \(error)")
         }
@@ -84,6 +85,21 @@ package struct Storage {
         storage.isLogCleared = wasSuspect && !isRepaired
         try storage.measureRecovery(since: began, stateSince: stateBegan)
         return storage
+    }
+
+    /// The start writes a missing file `members` again. That is safe only among voters that could
+    /// go on without this one: the file also keeps a lone server from serving beside its cluster.
+    private static func repairMembers(
+        in directory: DataDirectory,
+        log: WriteAheadLog,
+        repairs: RepairReports
+    ) throws(StoreError) {
+        guard let members = log.memberships.last?.membership, !members.isEmpty,
+            members.isQuorum({ $0 != log.identity.node })
+        else { return }
+        try MembershipFile(in: directory).setAsideIfDamaged {
+            repairs.add(.members, reason: "wrong checksum")
+        }
     }
 
     private init(
@@ -260,6 +276,10 @@ package struct Storage {
             hasJoined: hasJoined,
             isListedAlone: isListedAlone
         )
+        // The state may be older than what this node has served before.
+        if !status.isAlone, FileSystem.exists(ForgottenMarker(directory: directory.path).path) {
+            status.standing.hasCaughtUp = false
+        }
         return status
     }
 

@@ -3,7 +3,7 @@ internal import Synchronization
 
 /// The files that a server repairs by itself.
 package enum RepairedFile: String, CaseIterable, Sendable {
-    case log, snapshot, state
+    case log, snapshot, state, members
 }
 
 /// The repairs of the last day. They outlive the process, because a repair may need a restart.
@@ -11,7 +11,7 @@ package enum RepairedFile: String, CaseIterable, Sendable {
 /// A text file in the data directory, with a line for each repair:
 ///
 ///     roost-repairs 1
-///     MILLISECONDS-SINCE-1970 log|snapshot|state
+///     MILLISECONDS-SINCE-1970 log|snapshot|state|members
 package final class RepairRecord: Sendable {
     private typealias Repair = (time: Int64, file: RepairedFile)
 
