@@ -24,15 +24,12 @@ package final class Engine: Sendable {
     package let counters: NodeCounters
     package let logMetadata: RaftLogMetadata
     private let replica: ReplicaThread
-    private let applier: ApplyThread
-    private let checkpoints: CheckpointThread
+    private let storageThreads: StorageThreads
     private let store: RunningStore
     /// The last entry that is known to be committed at the start.
     private let knownCommit: UInt64
-    private let maintenance: MaintenanceThread
     private let memory: MemoryThread
     private let history: History
-    private let historyThread: HistoryThread
     package let replicaClient: ReplicaClient
     package let upkeep: ClusterUpkeep
     package let admin: ClusterAdmin
@@ -71,14 +68,11 @@ package final class Engine: Sendable {
         identity = storage.log.identity
         snapshots = storage.snapshots
         history = parts.history
-        historyThread = parts.historyThread()
         memory = parts.memoryThread()
-        maintenance = parts.maintenanceThread()
         knownCommit = storage.opened.restoredState.hardState.commit.rawValue
         store = parts.store
-        checkpoints = parts.checkpointThread()
-        applier = try parts.applyThread(checkpoints: checkpoints)
-        replica = try parts.replicaThread(applier: applier)
+        storageThreads = try parts.storageThreads()
+        replica = try parts.replicaThread(storageThreads)
     }
 
     package var members: MemberRegistry { cluster.members }
@@ -163,11 +157,8 @@ package final class Engine: Sendable {
             history: history,
             limits: ReplicaLimits()
         )
-        try historyThread.start()
         try memory.start()
-        try maintenance.start()
-        try checkpoints.start()
-        try applier.start()
+        try storageThreads.start()
         try replica.start()
         cluster.connect(as: address, admin: admin)
         try await waitUntilReplayed()
@@ -278,13 +269,7 @@ package final class Engine: Sendable {
         // The links close before the last checkpoint, which may be slow, so that the peers notice
         // at once.
         try await cluster.stop()
-        applier.stop()
-        store.stop()
-        maintenance.stop()
-        historyThread.stop()
-        // Closing the state flushes the history, which may produce a notice to log.
-        defer { historyThread.logNotices() }
-        try checkpoints.stop()
+        try storageThreads.stop()
         memory.stop()
         try await loops.close()
     }

@@ -132,7 +132,19 @@ package struct EngineParts {
         )
     }
 
-    func historyThread() -> HistoryThread {
+    func storageThreads() throws -> StorageThreads {
+        let (history, maintenance) = (historyThread(), maintenanceThread())
+        let checkpoints = checkpointThread()
+        return StorageThreads(
+            store: store,
+            applier: try applyThread(checkpoints: checkpoints),
+            maintenance: maintenance,
+            history: history,
+            checkpoints: checkpoints
+        )
+    }
+
+    private func historyThread() -> HistoryThread {
         HistoryThread(
             HistoryThread.Dependencies(
                 history: history,
@@ -147,7 +159,7 @@ package struct EngineParts {
         )
     }
 
-    func maintenanceThread() -> MaintenanceThread {
+    private func maintenanceThread() -> MaintenanceThread {
         let volume = MountedVolume(
             of: store,
             logPath: storage.directory.logPath,
@@ -170,7 +182,7 @@ package struct EngineParts {
         )
     }
 
-    func checkpointThread() -> CheckpointThread {
+    private func checkpointThread() -> CheckpointThread {
         CheckpointThread(
             storage.opened,
             store: store,
@@ -180,7 +192,7 @@ package struct EngineParts {
         )
     }
 
-    func applyThread(checkpoints: CheckpointThread) throws -> ApplyThread {
+    private func applyThread(checkpoints: CheckpointThread) throws -> ApplyThread {
         let applied = try AppliedState(storage.opened, file: checkpoints.worker)
         return ApplyThread(
             driver: ApplyDriver(try applier(), replica: replicaInbox),
@@ -213,7 +225,7 @@ package struct EngineParts {
         )
     }
 
-    func replicaThread(applier: ApplyThread) throws -> ReplicaThread {
+    func replicaThread(_ storageThreads: StorageThreads) throws -> ReplicaThread {
         ReplicaThread(
             driver: ReplicaDriver(
                 try consensus(),
@@ -222,7 +234,9 @@ package struct EngineParts {
                 sharedStatus: sharedStatus,
                 tickMilliseconds: Milliseconds(RuntimeLimits.tickMilliseconds)
             ),
-            surroundings: surroundings(applier: applier),
+            surroundings: surroundings(applier: storageThreads.applier),
+            storageThreads: storageThreads,
+            isLogTruncated: { [log = storage.log] in log.isTruncated },
             inbox: replicaInbox,
             wakeup: replicaWakeup,
             polling: PollingPolicy(microsecondsMax: settings.pollMicroseconds),

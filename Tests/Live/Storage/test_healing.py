@@ -1,5 +1,6 @@
 """A log or a snapshot is damaged, at a running or a stopped server, which repairs it without an operator."""
 
+import contextlib
 import http.client
 import json
 import mmap
@@ -123,6 +124,22 @@ def test_a_log_that_is_cut_under_a_running_server_costs_no_write(launch, damage)
     eventually(has_ended_or_written_after_a_snapshot, 90, "a snapshot replaces the entries", pause=0.01)
     server.kill()
     assert has_values(server.start(), written)
+
+
+@pytest.mark.parametrize("damage", ENTRY_DAMAGE)
+def test_a_server_that_cannot_write_its_truncated_log_saves_its_state_and_restarts(launch, damage):
+    server = write(launch())
+    ENTRY_DAMAGE[damage](server.data / "wal/data.mdb")
+    written = dict(VALUES)
+    with contextlib.suppress(OSError, http.client.HTTPException, AssertionError):
+        for number in range(400):
+            value = {f"large/{number}": b"%06d" % number * 20_000}
+            write(server, value)
+            written.update(value)
+    eventually(lambda: "the state has been saved" in server.log(), 60, "it restarts")
+    eventually(lambda: "repairs it" in server.log().rpartition("has been saved")[2], 30, "the start repairs the log")
+    server.wait_until_serving()
+    assert has_values(server, written)
 
 
 @pytest.mark.parametrize("damage", TABLE_DAMAGE)

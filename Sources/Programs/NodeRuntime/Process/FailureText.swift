@@ -72,6 +72,11 @@ struct FatalExit: Sendable {
         }
     }
 
+    func restart(truncatedLog cause: StoreError) -> Never {
+        let text = "the Raft log was truncated (\(cause)), so the state has been saved"
+        Self.restart(text, repairing: .log, log, logger: logger)
+    }
+
     /// Ends the process after an error of a checkpoint or of the scan. Damage restarts it instead.
     func end(stateFailure error: StoreError) -> Never {
         if case .damaged = error {

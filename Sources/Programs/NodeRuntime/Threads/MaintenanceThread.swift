@@ -76,6 +76,8 @@ final class MaintenanceThread: @unchecked Sendable {
         guard HostClock.monotonic() >= nextUpkeep else { return }
         nextUpkeep = HostClock.monotonic() + RuntimeLimits.maintenanceMilliseconds
         do throws(StoreError) { try dependencies.slots.growAhead(hasSpare: hasSpare) } catch {
+            // The log's thread meets the damage too, and saves the state before the process ends.
+            if case .damaged = error { return }
             dependencies.failure.end("failed to extend the log file: \(error)")
         }
         // After `growAhead`, so that writes are refused before the spare space is released.

@@ -20,6 +20,8 @@ final class ReplicaThread: @unchecked Sendable {
     private let wakeup: AutoResetEvent
     private let failure: FatalExit
     private let surroundings: ServerSurroundings
+    private let storageThreads: StorageThreads
+    private let isLogTruncated: () -> Bool
     private var driver: ReplicaDriver
     private var polling: PollingPolicy
     private var commits = CommitPattern()
@@ -33,6 +35,8 @@ final class ReplicaThread: @unchecked Sendable {
     init(
         driver: consuming ReplicaDriver,
         surroundings: ServerSurroundings,
+        storageThreads: StorageThreads,
+        isLogTruncated: @escaping () -> Bool,
         inbox: Mailbox<ReplicaInput>,
         wakeup: AutoResetEvent,
         polling: PollingPolicy,
@@ -41,6 +45,8 @@ final class ReplicaThread: @unchecked Sendable {
     ) {
         self.driver = driver
         self.surroundings = surroundings
+        self.storageThreads = storageThreads
+        self.isLogTruncated = isLogTruncated
         self.inbox = inbox
         self.wakeup = wakeup
         self.polling = polling
@@ -73,8 +79,17 @@ final class ReplicaThread: @unchecked Sendable {
     /// Runs `body` under the lock. An error ends the process before the other thread can go on.
     private func locked(_ body: () throws(ReplicaError) -> Void) {
         lock.hold {
-            do throws(ReplicaError) { try body() } catch { failure.end(error) }
+            do throws(ReplicaError) { try body() } catch { end(error) }
         }
+    }
+
+    /// A truncated log may have lost entries that only the state's buffer still has.
+    private func end(_ error: ReplicaError) -> Never {
+        guard case .log(let cause) = error, isLogTruncated() else { failure.end(error) }
+        do { try storageThreads.stop() } catch {
+            failure.end("the Raft log was truncated, and saving the state has failed: \(error)")
+        }
+        failure.restart(truncatedLog: cause)
     }
 
     private func turn() throws(ReplicaError) {

@@ -67,6 +67,8 @@ package struct LogSpace: Sendable {
     package var freeBytes: Int
     /// Whether the slots can be written to when the disk is full.
     package var hasBlocks: Bool
+    /// Whether the file is shorter than it has been, which the log never makes it.
+    var isTruncated = false
 
     package init(fileBytes: Int, freeBytes: Int, hasBlocks: Bool) {
         self.fileBytes = fileBytes

@@ -76,6 +76,8 @@ final class LogFile: LogDisk {
     private let markerFile = Mutex<File?>(nil)
     /// Whether a commit has failed, so that the marker is final.
     private let hasFailed = Atomic(false)
+    /// The file's greatest length so far.
+    private let fileBytesMax = Atomic(0)
     private let file: File
     /// The file opened for direct I/O; nil if the file system lacks that, or if this is a copy.
     private let direct: Mutex<DirectFile?>
@@ -242,20 +244,31 @@ final class LogFile: LogDisk {
 
     func space() throws(StoreError) -> LogSpace {
         do throws(DiskError) {
+            let earlierBytes = fileBytesMax.load(ordering: .acquiring)
             let status = try file.status()
+            fileBytesMax.max(status.size, ordering: .releasing)
             // Count as free the blocks that XFS preallocates past the end of a growing file.
             let setAside = keepsBlocks ? max(0, status.allocatedBytes - status.size) : 0
-            return LogSpace(
+            var space = LogSpace(
                 fileBytes: status.size,
                 freeBytes: try FileSystem.space(at: file.path).freeBytes + setAside,
                 hasBlocks: hasBlocks
             )
+            space.isTruncated = status.size < earlierBytes
+            return space
         } catch { throw StoreError(error) }
     }
 
     // MARK: Table and marker
 
+    /// LMDB reads its pages through a map, which raises SIGBUS beyond the file's end.
+    private func requireLength() throws(StoreError) {
+        guard try space().isTruncated else { return }
+        throw .damaged(path: file.path, [Damage(.page, "the file was truncated")])
+    }
+
     func addSlot(key: UInt32, byteCount: Int) throws(StoreError) -> Slot {
+        try requireLength()
         // Reserve first: LMDB reports a short write, as under a quota, as EIO (`mdb_page_flush`).
         do throws(DiskError) { if keepsBlocks { try file.reserve(count: byteCount) } } catch {
             guard error.isUnsupported else { throw StoreError(error) }
@@ -266,6 +279,7 @@ final class LogFile: LogDisk {
     }
 
     func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError) {
+        try requireLength()
         do throws(StoreError) { try table.store(records, replacing: old) } catch {
             throw commitFailed(error)
         }

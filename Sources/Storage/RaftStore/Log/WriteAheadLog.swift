@@ -114,6 +114,9 @@ package final class WriteAheadLog {
 
     package var room: Room { slots.room }
 
+    /// Whether something has cut off the file's end; false if its length cannot be read.
+    package var isTruncated: Bool { (try? disk.space().isTruncated) == true }
+
     package func entryBytesMax() -> Int { slots.entryBytesMax() }
 
     package func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
