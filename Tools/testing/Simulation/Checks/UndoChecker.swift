@@ -195,15 +195,17 @@ final class UndoChecker {
             state(after: target), state(after: index - 1), state(after: index)
         )
         // A concurrent write to a name that the reversal did not write counts as coming after it.
-        let later = changes.filter { $0.key > reversal.sentAfter && $0.key < index }.values.flatMap(
-            \.keys
-        )
+        let concurrent = changes.filter { $0.key > reversal.sentAfter && $0.key < index }.values
+        let later = concurrent.flatMap(\.keys)
         guard written.isSubset(of: names), written.allSatisfy({ Self.isInTurn($0, in: now) }) else {
             return false
         }
         return names.subtracting(Set(later).subtracting(written)).allSatisfy { name in
             let (old, found, left) = (past[name]?.content, before[name], now[name])
-            if isOfLists || mayBeOfLists && written.contains(name) {
+            // So does a concurrent write of the data, if the reversal wrote only the list.
+            let isSetLater =
+                changes[index]?[name] == .acl && concurrent.contains { $0[name] == .set }
+            if isOfLists || isSetLater || mayBeOfLists && written.contains(name) {
                 return left?.content.accessList == old?.accessList
                     && left?.content.value == found?.content.value
             }
