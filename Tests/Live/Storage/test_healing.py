@@ -1,6 +1,5 @@
 """A log or a snapshot is damaged, at a running or a stopped server, which repairs it without an operator."""
 
-import contextlib
 import http.client
 import json
 import mmap
@@ -107,39 +106,18 @@ def test_a_single_server_stops_rather_than_lose_a_write(launch):
     assert (server.data / "wal/data.mdb").read_bytes() == before
 
 
+@pytest.mark.parametrize("is_idle", [True, False])
 @pytest.mark.parametrize("damage", ENTRY_DAMAGE)
-def test_a_log_that_is_cut_under_a_running_server_costs_no_write(launch, damage):
+def test_a_log_that_is_cut_under_a_running_server_costs_no_write(launch, damage, is_idle):
     server = write(launch())
     ENTRY_DAMAGE[damage](server.data / "wal/data.mdb")
-    written = dict(VALUES)
-
-    def has_ended_or_written_after_a_snapshot():
-        has_snapshot, value = any(server.data.glob("snapshots/*.manifest")), {f"later/{len(written)}": b"value"}
-        try:
-            write(server, value)
-        except (OSError, http.client.HTTPException, AssertionError):
-            return True
-        written.update(value)
-        return has_snapshot
-    eventually(has_ended_or_written_after_a_snapshot, 90, "a snapshot replaces the entries", pause=0.01)
-    server.kill()
-    assert has_values(server.start(), written)
-
-
-@pytest.mark.parametrize("damage", ENTRY_DAMAGE)
-def test_a_server_that_cannot_write_its_truncated_log_saves_its_state_and_restarts(launch, damage):
-    server = write(launch())
-    ENTRY_DAMAGE[damage](server.data / "wal/data.mdb")
-    written = dict(VALUES)
-    with contextlib.suppress(OSError, http.client.HTTPException, AssertionError):
-        for number in range(400):
-            value = {f"large/{number}": b"%06d" % number * 20_000}
-            write(server, value)
-            written.update(value)
-    eventually(lambda: "the state has been saved" in server.log(), 60, "it restarts")
+    if not is_idle:
+        with pytest.raises((OSError, http.client.HTTPException, AssertionError)):
+            write(server, LATER)
+    eventually(lambda: "the state has been saved" in server.log(), 90, "it restarts")
     eventually(lambda: "repairs it" in server.log().rpartition("has been saved")[2], 30, "the start repairs the log")
     server.wait_until_serving()
-    assert has_values(server, written)
+    assert has_values(write(server, LATER), VALUES | LATER)
 
 
 @pytest.mark.parametrize("damage", TABLE_DAMAGE)

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Glibc
 internal import Platform
 internal import Synchronization
 
@@ -261,9 +262,11 @@ final class LogFile: LogDisk {
 
     // MARK: Table and marker
 
-    /// LMDB reads its pages through a map, which raises SIGBUS beyond the file's end.
+    /// A truncated file has lost entries, and LMDB's map raises SIGBUS beyond its end. Since Linux
+    /// 6.13, `fstat` would make each next write store a new time in the inode.
     private func requireLength() throws(StoreError) {
-        guard try space().isTruncated else { return }
+        let earlierBytes = fileBytesMax.load(ordering: .acquiring)
+        guard lseek(file.descriptor, 0, SEEK_END) < earlierBytes else { return }
         throw .damaged(path: file.path, [Damage(.page, "the file was truncated")])
     }
 
@@ -316,6 +319,7 @@ final class LogFile: LogDisk {
     }
 
     func note(_ latest: LatestWrite) throws(StoreError) {
+        try requireLength()
         try waitingForBlocks { () throws(DiskError) in
             try markerFile.withLock { file throws(DiskError) in
                 switch file {
